@@ -18,6 +18,7 @@ pub fn init_command(site: &LockSite, workload: Option<&ObjectId>) -> Option<Stri
             )
         },
     );
+
     let source = shell_quoted(&format!("{}:{}", site.place.file, site.place.line));
     let is_possible = matches!(site.fenceable(), Fenceable::Yes(_)) && site.fault.is_none();
     is_possible.then(|| format!("fencedlock init {workload} --source {source}"))

@@ -22,6 +22,7 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
     let context = context_option(&located.place);
     let lock_command = |command: &str| lock_command(command, &located.object, &located.place);
     let is_one_of = |rules: &[&Rule]| rules.iter().any(|rule| rule.id == located.finding.rule.id);
+
     if is_undeclared(located.finding.rule) {
         return if is_cluster {
             format!(
@@ -36,15 +37,18 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
             format!("fencedlock audit {} --scaffold", path(&located.place.file))
         };
     }
+
     if !is_cluster || !is_lock {
         return explain_command(located);
     }
+
     if matches!(
         reason,
         Some(reason::STATE_ROLLED_BACK | reason::TAKES_REFUSED)
     ) {
         return lock_command("recover");
     }
+
     let needs_examination = [
         reason::PROOF_EXPIRED,
         reason::PROOF_VOID,
@@ -55,6 +59,7 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
     if reason.is_some_and(|reason| needs_examination.contains(&reason)) {
         return lock_command("drill");
     }
+
     let shown_by_status = [
         &rule::BOUNDARY_VIOLATED,
         &rule::BOUNDARY_NOT_PROVEN,

@@ -8,12 +8,14 @@ pub fn render(header: &[&str], rows: &[Vec<String>]) -> String {
     let mut table = Table::new();
     table.load_style(NOTHING);
     table.set_header(header.iter().copied());
+
     for row in rows {
         table.add_row(row.iter().map(|cell| printable(cell)));
     }
     for column in table.column_iter_mut() {
         column.set_padding((0, 3));
     }
+
     table
         .lines()
         .map(|line| line.trim_end().to_owned())

@@ -70,10 +70,12 @@ impl FencedAccounts {
         if declarations.is_empty() {
             return Self(ByName::new());
         }
+
         let locks_with_external: BTreeSet<_> = specs
             .filter(|(_, spec)| !spec.type_.kind().can_refuse)
             .map(|((namespace, _), spec)| format!("{namespace}/{}", spec.lock_ref.name))
             .collect();
+
         let mut locks_by_account: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for (_, declaration) in &declarations {
             locks_by_account
@@ -81,6 +83,7 @@ impl FencedAccounts {
                 .or_default()
                 .insert(declaration.lock_name());
         }
+
         let workers = inventory.workers();
         let accounts = declarations.iter().map(|(name, declaration)| {
             let has_external = locks_with_external.contains(&declaration.lock_name());
@@ -90,6 +93,7 @@ impl FencedAccounts {
                 declaration.evaluate(&workers, locks, has_external),
             )
         });
+
         Self(accounts.collect())
     }
 }
@@ -123,9 +127,11 @@ impl<'a> AccountDeclaration<'a> {
         let effects = external_effects(&usage.images, lease);
         let mut limits = service_account::limits(self.spec, &effects, has_external);
         limits.extend(account_limits(&workers.rbac.write_rules(&self.account)));
+
         let controllers = catalog().controllers(&usage.images, lease);
         let account = qualified(&self.account);
         let lock = self.lock_name();
+
         FencedAccount {
             key: self.account.clone(),
             enrolment: format!("{{serviceAccount: {account}, lock: {lock}}}"),
@@ -153,9 +159,11 @@ impl<'a> AccountDeclaration<'a> {
         if accounts.contains(&self.account) {
             return None;
         }
+
         let actual = accounts
             .iter()
             .find(|account| !workers.usage(account).workloads.is_empty())?;
+
         let message = format!(
             "the lock's workload runs as ServiceAccount {}, not {}: correct spec.serviceAccount.name or the \
              lock's spec.coordinator.lease.podNamespace",
@@ -177,6 +185,7 @@ impl FencedAccount {
         if !matches!(evaluation.reason, reason::PROOF_PENDING | reason::OBSERVING) {
             return evaluation;
         }
+
         let enrolment = &self.enrolment;
         match &self.obstacle {
             // This comes first, because enrolling the wrong account would not help.
@@ -206,6 +215,7 @@ impl FencedAccount {
             }
             None => evaluation = with_predicted_limits(evaluation, spec, &self.limits, now),
         }
+
         if self.is_enrolled.is_none() {
             evaluation.message = format!(
                 "{}. The fencedlock chart is not in the input: check that its guard.writers lists \
@@ -213,6 +223,7 @@ impl FencedAccount {
                 evaluation.message
             );
         }
+
         evaluation
     }
 }

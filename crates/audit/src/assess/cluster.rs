@@ -34,6 +34,7 @@ impl StatusTimes {
         let entries = Vec::<ManagedFieldsEntry>::deserialize(&object["metadata"]["managedFields"]);
         let additions = BoundaryAdditions::deserialize(object).unwrap_or_default();
         let is_lock = object["spec"].get("lockRef").is_none();
+
         Self {
             problems: if is_lock {
                 additions.status.problems
@@ -60,12 +61,14 @@ pub fn admission_guards<'a>(
             Some(((&*lock.id.namespace, &*lock.id.name), lock.object.as_ref()?))
         })
         .collect();
+
     let guards = items.filter_map(|item| {
         let AuditItem::Boundary(declared) = item else {
             return None;
         };
         let (boundary, namespace) = (declared.object.as_ref()?, &*declared.id.namespace);
         let lock = locks.get(&(namespace, boundary.spec.lock_ref.name.as_str()))?;
+
         let guard = AdmissionGuard::of(
             (namespace, &declared.id.name),
             &boundary.spec,
@@ -75,6 +78,7 @@ pub fn admission_guards<'a>(
         )?;
         Some((declared.id.clone(), guard))
     });
+
     guards.collect()
 }
 
@@ -104,6 +108,7 @@ impl ClusterFacts {
             .iter()
             .filter_map(|(id, times)| Some((name(id), times.checked_at?)))
             .collect();
+
         let guards = admission_guards(items.iter());
         for item in items {
             if let AuditItem::Boundary(declared) = item
@@ -117,19 +122,23 @@ impl ClusterFacts {
                 checked_at.insert(name(&declared.id), truncate_to_seconds(now));
             }
         }
+
         let mut namespaces = BTreeMap::<_, Option<_>>::new();
         for (id, times) in times {
             let latest = namespaces.entry(&*id.namespace).or_default();
             *latest = times.written_at.max(*latest);
         }
+
         let problems = times.iter().filter(|(_, times)| !times.problems.is_empty());
         let problems = problems
             .map(|(id, times)| (name(id), times.problems.clone()))
             .collect();
+
         let refusals = times.iter().filter(|(_, times)| !times.refusals.is_empty());
         let refusals = refusals
             .map(|(id, times)| (name(id), times.refusals.clone()))
             .collect();
+
         Self {
             notes: installation.notes(&namespaces),
             checked_at,

@@ -137,6 +137,7 @@ impl Coverages {
             let conditions: Vec<_> = recorded::warnings(status).map(explained).collect();
             (!conditions.is_empty()).then(|| (name.clone(), conditions))
         });
+
         let reasons = problems.keys().filter_map(|name| {
             Some((
                 name.clone(),
@@ -150,9 +151,11 @@ impl Coverages {
                     .clone()?,
             ))
         });
+
         let statuses = boundaries.iter().filter_map(|(name, boundary)| {
             Some((name, boundary.object.as_ref()?.status.as_ref()?))
         });
+
         Self {
             boundaries: statuses
                 .clone()
@@ -182,6 +185,7 @@ impl Coverages {
         let specs = boundaries
             .iter()
             .filter_map(|(name, boundary)| Some((name, &boundary.object.as_ref()?.spec)));
+
         let mut guards: HashMap<GuardId, Vec<Guard>> = HashMap::new();
         let mut coverages = ByName::new();
         for (key @ (namespace, name), spec) in specs.clone() {
@@ -197,6 +201,7 @@ impl Coverages {
                 service_account::coverage(spec, &account.key.0, account.has_delegated_effects);
             coverages.extend(coverage.map(|coverage| (key.clone(), coverage)));
         }
+
         let specs = specs.filter(|(_, spec)| spec.declares(|kind| kind.has_rbac_coverage));
         for ((namespace, name), spec) in specs.clone() {
             let guard = Guard::new(namespace, name, spec, !spec.observes());
@@ -211,6 +216,7 @@ impl Coverages {
                     &qualified_resource(&target.group, &target.resource),
                 )
             });
+
             for id in declared_ids(namespace, name, spec)
                 .into_iter()
                 .chain(by_selector)
@@ -218,6 +224,7 @@ impl Coverages {
                 guards.entry(id).or_default().push(guard.clone());
             }
         }
+
         let workers = LazyCell::new(|| inventory.workers());
         let evaluated = specs.filter_map(|(key @ (namespace, name), spec)| {
             let lock = locks.get(&(namespace.clone(), spec.lock_ref.name.as_str().into()))?;
@@ -228,6 +235,7 @@ impl Coverages {
                     .map(|(namespace, resource)| any_selector(namespace, resource));
                 writable.guard_ids.extend(selected);
             }
+
             Some((
                 key.clone(),
                 evaluate(namespace, name, spec, &permissions, |id| {
@@ -236,6 +244,7 @@ impl Coverages {
                 .0,
             ))
         });
+
         coverages.extend(evaluated);
         Self {
             boundaries: coverages,

@@ -73,6 +73,7 @@ pub(super) fn summarize_boundaries(
         };
         (activity.fence.is_some() || activity.refused.is_some()).then(|| Box::new(activity))
     };
+
     let summarize = |required: RequiredBoundary| {
         let present = match required.found {
             BoundaryLookup::Present(present) => Some(present),
@@ -84,6 +85,7 @@ pub(super) fn summarize_boundaries(
         let status = declared
             .filter(|_| is_cluster && present.is_some())
             .and_then(|declared| declared.object.as_ref()?.status.as_deref());
+
         EvaluatedBoundary {
             name: required.name.into(),
             proven_at: status.and_then(|status| Some(status.proof.as_ref()?.proven_at.0)),
@@ -97,5 +99,6 @@ pub(super) fn summarize_boundaries(
             seen: status.and_then(activity),
         }
     };
+
     required.into_iter().map(summarize).collect()
 }

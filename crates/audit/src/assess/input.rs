@@ -117,6 +117,7 @@ impl AuditInput {
             findings,
             cluster,
         } = self;
+
         let accounts = FencedAccounts::new(&locks, &boundaries, &inventory);
         let mut coverages = if options.is_cluster {
             Coverages::recorded(
@@ -129,6 +130,7 @@ impl AuditInput {
         } else {
             Coverages::evaluate(&locks, &boundaries, &accounts, &inventory)
         };
+
         let mut result = Assessment {
             scope,
             findings,
@@ -136,6 +138,7 @@ impl AuditInput {
             unread: cluster.notes.into_iter().map(|note| note.text).collect(),
             ..Assessment::default()
         };
+
         let index = DeclarationIndex::new(&locks, &boundaries, &coverages, &accounts, options);
         let mut fencings = BTreeMap::new();
         for (name, lock) in &locks {
@@ -147,8 +150,10 @@ impl AuditInput {
         for (name, boundary) in &boundaries {
             assess_boundary(name, boundary, &index, options, &mut result.findings);
         }
+
         coverages.locks = fencings;
         coverages.transitions = inventory.lease_transitions();
+
         let mut declared = Declarations::default();
         for ((namespace, _), lock) in &locks {
             declared.add(namespace, lock.lease.as_deref(), lock.workloads.as_deref());
@@ -161,8 +166,10 @@ impl AuditInput {
             options.now,
             &mut result.findings,
         );
+
         // These take most of the memory and are no longer needed.
         drop((boundaries, locks));
+
         let detected = inventory.detect(&declared, options.is_cluster, &mut coverages.traits);
         let undeclared = detected
             .unclassified
@@ -180,6 +187,7 @@ impl AuditInput {
                 [finding],
             );
         }
+
         result.unclassified = detected.unclassified;
         result.classified = detected.classified;
         result.workloads = detected.workloads;
@@ -194,11 +202,13 @@ pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &A
         .iter()
         .flat_map(|baseline| removed_critical_locks(baseline, &result.locks));
     result.findings.extend(removed);
+
     let total = result.findings.len();
     result
         .findings
         .retain_mut(|located| apply_severity(located, &options.severities));
     result.off = total - result.findings.len();
+
     if let Some(mut baseline) = options.baseline.clone() {
         baseline.raise(
             result
@@ -211,6 +221,7 @@ pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &A
             .outdated(&result.findings, options.now)
             .into_iter()
             .map(|finding| locate_in_baseline(baseline, ObjectId::default(), finding));
+
         result.gone = baseline.gone(&result.findings).len();
         if !baseline.has_ended(options.now) {
             baseline.excuse(&mut result.findings);
@@ -219,6 +230,7 @@ pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &A
             apply_severity(&mut located, &options.severities).then_some(located)
         }));
     }
+
     result.findings.sort_by(|a, b| {
         (b.finding.severity, &a.place, &a.object, a.finding.rule.id).cmp(&(
             a.finding.severity,
@@ -262,11 +274,13 @@ fn insert_declaration<Spec: PartialEq, Status>(
                 .is_some_and(|(earlier, later)| earlier.spec == later.spec);
             let first_wins = earlier.is_some_and(&takes_precedence)
                 && later.is_some_and(|later| !takes_precedence(later));
+
             let resolution = match (is_same, first_wins) {
                 (true, _) => "the declarations are identical",
                 (false, true) => "the audit evaluates the correctness-critical one",
                 (false, false) => "the audit evaluates the last one",
             };
+
             let first_location = &first.get().place;
             let message = format!(
                 "{id} is declared twice, first at {}:{}: {resolution}",
@@ -278,12 +292,14 @@ fn insert_declaration<Spec: PartialEq, Status>(
             } else {
                 finding
             };
+
             findings.push(LocatedFinding {
                 object: id,
                 place,
                 finding,
                 excused: None,
             });
+
             if !first_wins {
                 first.insert(declared);
             }
@@ -320,10 +336,12 @@ fn removed_critical_locks(baseline: &Baseline, locks: &[EvaluatedLock]) -> Vec<L
         .iter()
         .filter_map(|lock| Some((&*lock.id.namespace, lock.lease.as_deref()?)))
         .collect();
+
     let is_removed = |(namespace, name, lease): &(&str, &str, Option<&str>)| {
         !names.contains(&(*namespace, *name))
             && lease.is_none_or(|lease| !leases.contains(&(*namespace, lease)))
     };
+
     let removed = baseline.critical().filter(is_removed);
     removed.map(|(namespace, name, _)| {
         let message = "this lock is CorrectnessCritical in the baseline, but is no longer declared. If its \

@@ -93,6 +93,7 @@ impl<'a> DeclarationIndex<'a> {
                     .push(name);
             }
         }
+
         let mut first_on_lease: HashMap<(&str, &str), (Option<Timestamp>, &str)> = HashMap::new();
         for ((namespace, name), lock) in locks.iter().filter(|(_, lock)| lock.object.is_some()) {
             let Some(lease) = &lock.lease else { continue };
@@ -102,11 +103,13 @@ impl<'a> DeclarationIndex<'a> {
                 .and_modify(|first| *first = candidate.min(*first))
                 .or_insert(candidate);
         }
+
         let mut critical = HashSet::new();
         for (namespace, name, lease) in options.baseline.iter().flat_map(Baseline::critical) {
             critical.insert((namespace, Some(name), None));
             critical.extend(lease.map(|lease| (namespace, None, Some(lease))));
         }
+
         let mut first_on_target = BTreeMap::new();
         // In a cluster, the operator has already determined which boundary came first.
         for (name, boundary) in boundaries.iter().filter(|_| !options.is_cluster) {
@@ -118,6 +121,7 @@ impl<'a> DeclarationIndex<'a> {
                 first_on_target.entry(target).or_insert(name);
             }
         }
+
         Self {
             locks,
             boundaries,
@@ -142,6 +146,7 @@ impl<'a> DeclarationIndex<'a> {
             (other.spec.lock_ref != boundary.spec.lock_ref)
                 .then(|| format!("{}/{}", first.0, first.1))
         };
+
         let Some(sql) = boundary
             .spec
             .sql_tables()
@@ -150,6 +155,7 @@ impl<'a> DeclarationIndex<'a> {
             return targets(namespace, &boundary.spec)
                 .find_map(|target| of_other_lock(self.first_on_target.get(&target)?));
         };
+
         let database = boundary.spec.store_id(sql.connection);
         self.first_on_target
             .range((&**namespace, (database.clone(), ["", ""]))..)
@@ -196,6 +202,7 @@ impl<'a> DeclarationIndex<'a> {
         let name = (namespace.clone(), boundary.into());
         let declared = self.boundaries.get(&name)?;
         let boundary = declared.object.as_ref()?;
+
         let additions = spec_additions(declared);
         let facts = boundary::BoundaryVerdictInput {
             spec: &boundary.spec,
@@ -206,6 +213,7 @@ impl<'a> DeclarationIndex<'a> {
             evidence: &evidence(boundary, self.accounts.0.get(&name), options),
             now: options.now,
         };
+
         Some(fenced::boundary(
             &facts,
             &lock.spec,
@@ -221,6 +229,7 @@ impl<'a> DeclarationIndex<'a> {
         options: &AuditOptions,
     ) -> Vec<RequiredBoundary> {
         let listed = &lock.spec.write_boundaries;
+
         let referring = self
             .by_lock
             .get(&(&*name.0, &*name.1))
@@ -232,6 +241,7 @@ impl<'a> DeclarationIndex<'a> {
             .iter()
             .map(|listed| (listed.as_str(), true))
             .chain(unlisted.map(|boundary| (&*boundary.1, false)));
+
         names
             .map(|(boundary, listed)| {
                 let found = self.boundaries.get(&(name.0.clone(), boundary.into()));
@@ -278,6 +288,7 @@ fn resolve_boundary(
     let Some(boundary) = &declared.object else {
         return BoundaryLookup::Malformed(first_error(declared));
     };
+
     let account = index
         .accounts
         .0
@@ -289,6 +300,7 @@ fn resolve_boundary(
         (Some(lock), &lock_facts(Some(lock), boundary, options)),
         options,
     );
+
     if let Some(coverage) = index
         .coverages
         .get(&declared.id.namespace, &declared.id.name)
@@ -307,6 +319,7 @@ fn resolve_boundary(
     if let Some(account) = account.filter(|_| !options.is_cluster) {
         evaluation = account.predict(evaluation, &boundary.spec, options.now);
     }
+
     BoundaryLookup::Present(PresentBoundary {
         type_: boundary.spec.type_,
         judgement: boundary::for_epoch_source(

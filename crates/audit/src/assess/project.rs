@@ -55,6 +55,7 @@ impl Project {
         let environments = self.names_of_environments();
         let origins = Origins::new(&self.as_written);
         let written = input(self.as_written).evaluate_objects(options).0;
+
         let mut options = options.clone();
         if let Some(baseline) = &mut options.baseline {
             let locks = self
@@ -66,6 +67,7 @@ impl Project {
                 .filter_map(AuditItem::identity);
             baseline.rename_locks(locks.map(|(id, place)| (origins.of(id, place), id)));
         }
+
         let (mut result, coverages) = if is_rendered {
             evaluate_each(&self.environments, environments, &options)
         } else {
@@ -74,6 +76,7 @@ impl Project {
             coverages.environments = environments;
             (result, coverages)
         };
+
         let as_written = |found: &LocatedFinding| {
             BaselineEntry::for_object(origins.of(&found.object, &found.place), found)
         };
@@ -82,6 +85,7 @@ impl Project {
             .iter()
             .map(BaselineEntry::from_finding)
             .collect();
+
         let written_errors: BTreeSet<_> = written.iter().collect();
         for found in result
             .findings
@@ -92,6 +96,7 @@ impl Project {
                 found.finding.severity = Severity::Warning;
             }
         }
+
         record_source_findings(&mut result.findings, survey, options.now);
         if let Some(baseline) = &mut options.baseline {
             let ambiguous = source_baseline::identify(baseline, survey).into_iter();
@@ -106,6 +111,7 @@ impl Project {
                 &written,
             );
         }
+
         finish(&mut result, &coverages, &options);
         (result, coverages)
     }
@@ -146,12 +152,14 @@ fn record_source_findings(recorded: &mut Vec<LocatedFinding>, survey: &Survey, n
     let sites = survey.sites.iter().map(|site| (site, true));
     for (site, is_site) in sites.chain(survey.internals.iter().map(|call| (call, false))) {
         let (suppressions, invalid) = &site.suppressions;
+
         let undeclared =
             (is_site && site.declared_by.is_none()).then(|| finding_with_command(site));
         let fault = site
             .fault_finding()
             .filter(|_| is_site && faulty.insert(&site.id));
         let findings = invalid.iter().cloned().chain(undeclared).chain(fault);
+
         record_findings(
             recorded,
             &ObjectId::default(),
@@ -161,6 +169,7 @@ fn record_source_findings(recorded: &mut Vec<LocatedFinding>, survey: &Survey, n
             findings,
         );
     }
+
     recorded.extend_from_slice(&survey.entry_findings);
 }
 
@@ -205,6 +214,7 @@ fn context<'a>(
 ) -> Vec<&'a AuditItem> {
     let mut seen = HashSet::new();
     let mut items = Vec::new();
+
     for (index, other) in environments.iter().enumerate() {
         if index == own || !ids[own].is_disjoint(&ids[index]) {
             continue;
@@ -217,6 +227,7 @@ fn context<'a>(
             AuditItem::Wrong(_) => false,
         }));
     }
+
     items
 }
 
@@ -228,10 +239,12 @@ fn evaluate_each(
 ) -> (Assessment, Coverages) {
     let identities = |environment| identities(environment).collect::<HashSet<_>>();
     let ids: Vec<_> = environments.iter().map(identities).collect();
+
     let mut merged = Assessment::default();
     let mut coverages = Coverages::default();
     let mut findings: BTreeMap<_, (LocatedFinding, Vec<Option<&str>>)> = BTreeMap::new();
     let (mut context_findings, mut context_locks) = (Vec::new(), Vec::new());
+
     for (index, environment) in environments.iter().enumerate() {
         let context = context(index, environments, &ids);
         let is_foreign: HashSet<_> = context
@@ -242,6 +255,7 @@ fn evaluate_each(
             input(context.iter().copied().chain(&environment.items).cloned())
                 .evaluate_objects(options);
         coverages.extend(own_coverages);
+
         for found in result.findings {
             if is_foreign.contains(&found.object) {
                 context_findings.push(found);
@@ -254,6 +268,7 @@ fn evaluate_each(
                     .push(environment.name.as_deref());
             }
         }
+
         let (foreign, own): (Vec<_>, Vec<_>) = result
             .locks
             .into_iter()
@@ -264,6 +279,7 @@ fn evaluate_each(
         merged.classified += result.classified;
         merged.workloads += result.workloads;
     }
+
     // The workloads of one environment can reveal a problem of a lock that another declares.
     let mut subjects: HashSet<_> = findings
         .keys()
@@ -275,16 +291,19 @@ fn evaluate_each(
         merged.findings.push(found);
     }
     coverages.environments = recorded;
+
     merged.findings.extend(
         context_findings
             .into_iter()
             .filter(|found| subjects.insert(subject(found))),
     );
+
     merged.locks = merge_locks(merged.locks, context_locks);
     merged
         .unclassified
         .sort_by(|a, b| (&a.place, &a.object, &a.form).cmp(&(&b.place, &b.object, &b.form)));
     merged.unclassified.dedup();
+
     (merged, coverages)
 }
 
@@ -329,8 +348,10 @@ fn merge_locks(
             lock.judged.verdict,
         )
     };
+
     locks.sort_by_cached_key(key);
     locks.dedup_by_key(|lock| key(lock));
+
     for other in in_context {
         let first =
             locks.partition_point(|lock| (&lock.id, &lock.place) < (&other.id, &other.place));
@@ -343,5 +364,6 @@ fn merge_locks(
             *lock = other;
         }
     }
+
     locks
 }

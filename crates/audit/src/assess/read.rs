@@ -130,18 +130,21 @@ pub fn extract(
             .and_then(Value::as_str)
             .filter(|text| !text.is_empty())
     };
+
     let api_version = text("/apiVersion").unwrap_or_default();
     let (group, version) = api_version.split_once('/').unwrap_or((api_version, ""));
     // Match misspellings too: the API server rejects them, while the author believes that the lock is
     // declared.
     let is_fencedlock =
         group.eq_ignore_ascii_case(GROUP) || text("/kind").is_some_and(is_fencedlock_kind);
+
     let kind = text("/kind").or_else(|| is_fencedlock.then_some(""))?;
     let id = object_id(value, default_namespace);
     if !is_fencedlock {
         return inventory::extract_fact(value, api_version, &id, place)
             .map(|fact| AuditItem::Fact(Box::new(fact)));
     }
+
     let invalid = |message: String| {
         let finding = rule::UNREADABLE_DOCUMENT.finds("", message);
         Some(AuditItem::Wrong(Box::new(LocatedFinding {
@@ -151,6 +154,7 @@ pub fn extract(
             excused: None,
         })))
     };
+
     let is_string = |field: &&str| {
         value["metadata"]
             .get(field)
@@ -159,6 +163,7 @@ pub fn extract(
     let non_string_field = ["name", "namespace"]
         .into_iter()
         .find(|field| !is_string(field));
+
     match kind {
         _ if api_version.is_empty() => invalid(format!(
             "apiVersion: is required, must be {GROUP}/{VERSION}"
@@ -221,6 +226,7 @@ pub fn nested_declaration_path(value: &Value) -> Option<String> {
             .collect(),
         _ => return None,
     };
+
     parts
         .into_iter()
         .find_map(|(name, part)| Some(name + &nested_declaration_path(part)?))
@@ -271,6 +277,7 @@ fn parse_boundary(value: &Value, id: ObjectId, place: &SourceLocation) -> Declar
             message: check.into(),
         });
     }
+
     declared
 }
 
@@ -294,11 +301,13 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
 ) -> Declared<O> {
     let errors = schema::check(&id.kind, value);
     let (suppressions, mut findings) = suppress::read(annotations(value));
+
     let object = errors.is_empty().then(|| K::deserialize(value));
     if let Some(Err(error)) = &object {
         findings.push(rule::FIELD_INVALID.finds("", error.to_string()));
     }
     findings.extend(errors.iter().map(|error| field_finding(error, value)));
+
     let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
     let workloads = annotations(value).and_then(|all| all.get(Declarations::ANNOTATION)?.as_str());
     if let Some(entry) = workloads.and_then(Declarations::wrong) {
@@ -310,6 +319,7 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
         );
         findings.push(rule::FIELD_INVALID.finds(Declarations::ANNOTATION, message));
     }
+
     for (field, is_valid) in [
         ("name", is_dns_subdomain(&id.name)),
         ("namespace", is_dns_label(&id.namespace)),
@@ -327,6 +337,7 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
                 .at_most(Severity::Warning)
         }));
     }
+
     Declared {
         id,
         place: place.clone(),

@@ -29,6 +29,7 @@ pub(crate) fn check(
             enforced.entry(workload).or_default().push(lock);
         }
     }
+
     for workload in inventory.commands() {
         let id = workload.id;
         let mut findings = Vec::new();
@@ -43,11 +44,13 @@ pub(crate) fn check(
                 let reference = format!("{}/{}/{}", id.namespace, id.kind, id.name);
                 declared.add(&namespace, lock.lease.as_deref(), Some(&reference));
             }
+
             // Another namespace may not be part of the audit.
             if lock.map_or(namespace == id.namespace, |lock| lock.lease.is_none()) {
                 findings.push(unusable_lock(&workload, name, lock.is_some()));
             }
         }
+
         if !enforced.is_empty() && !workload.has_election_settings {
             let naming = enforced
                 .get(&Declarations::workload_key(id))
@@ -55,6 +58,7 @@ pub(crate) fn check(
                 .flatten();
             findings.extend(naming.filter_map(|lock| missing_run(&workload, lock)));
         }
+
         record_findings(
             recorded,
             id,
@@ -99,6 +103,7 @@ fn unusable_lock(
             id.kind, id.name
         )
     };
+
     rule::RUN_LOCK_UNUSABLE.finds(
         name,
         format!("the command has fencedlock run --lock {name}, and {problem}"),
@@ -116,6 +121,7 @@ fn missing_run(
             .as_deref()
             .is_none_or(|own| own == name && namespace == &*lock.id.namespace)
     });
+
     (!is_wrapped).then(|| {
         let message = format!(
             "{} is enforced and names this workload, whose command lacks fencedlock run --lock {name}. Unless \

@@ -23,6 +23,7 @@ pub(super) fn predict<'a>(
     let Some(sql) = spec.sql_tables() else {
         return evaluation;
     };
+
     let database = spec.store_id(sql.connection);
     let has_same_database = |other: &WriteBoundarySpec| {
         lock.is_keyed_at(other)
@@ -39,6 +40,7 @@ pub(super) fn predict<'a>(
         );
         return BoundaryEvaluation::new(BoundaryVerdict::Invalid, reason::TARGET_SHARED, message);
     }
+
     let unchecked = sql.writers.iter().find(|role| sql.shared_with.contains(role)).map(|role| {
         let detail = format!(
             "writer role {role:?} is in sharedWith, so a former owner's write passes if it carries no claim: \
@@ -49,6 +51,7 @@ pub(super) fn predict<'a>(
     let unchecked = unchecked.or_else(|| {
         transactions::limit(spec).map(|limit| (LimitName::UnclaimedWritesPass, limit.message))
     });
+
     with_predicted_limits(evaluation, spec, unchecked.as_slice(), now)
 }
 
@@ -60,6 +63,7 @@ pub(super) fn ineffective_fields(
     let Some(sql) = spec.sql_tables().filter(|_| !lock.is_keyed_at(spec)) else {
         return Vec::new();
     };
+
     let column = sql
         .shared
         .iter()
@@ -68,6 +72,7 @@ pub(super) fn ineffective_fields(
     let retention = sql
         .key_retention
         .map(|_| format!("{}.keyRetention", sql.field));
+
     let finding = |field: String| {
         let message = format!(
             "{field}: has no effect without fences per key: remove it, or set epochs: Database in \
@@ -76,5 +81,6 @@ pub(super) fn ineffective_fields(
         );
         catalogue::FIELD_INVALID.finds(&field, message)
     };
+
     column.into_iter().chain(retention).map(finding).collect()
 }

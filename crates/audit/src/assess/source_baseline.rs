@@ -23,8 +23,10 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
     if entries.is_empty() {
         return Vec::new();
     }
+
     let index = LockIndex::new(&survey.sites);
     let by_call = locks_by_call(&entries, survey);
+
     let tests = survey
         .skipped
         .iter()
@@ -36,6 +38,7 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
             || tests.contains(file)
             || files::is_in_test_directory(file.as_ref())
     };
+
     let needing_a_fence: HashSet<_> = survey
         .sites
         .iter()
@@ -81,6 +84,7 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
             baseline.findings.insert(entry);
         }
     }
+
     findings
 }
 
@@ -100,11 +104,13 @@ fn locks_by_call<'a>(
     survey: &'a Survey,
 ) -> HashMap<String, Matches<'a>> {
     let recorded: HashSet<_> = entries.iter().map(|entry| entry.about.as_str()).collect();
+
     let mut locks: HashMap<_, Matches<'_>> = survey
         .internals
         .iter()
         .map(|call| (call.own.to_string(), Matches::new()))
         .collect();
+
     let known = survey
         .sites
         .iter()
@@ -113,6 +119,7 @@ fn locks_by_call<'a>(
         .flat_map(|site| &site.helpers)
         .map(ToString::to_string)
         .collect();
+
     for site in &survey.sites {
         let helpers = site
             .helpers
@@ -123,5 +130,6 @@ fn locks_by_call<'a>(
             locks.entry(call).or_default().insert(&site.id);
         }
     }
+
     locks
 }

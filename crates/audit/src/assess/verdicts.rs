@@ -86,6 +86,7 @@ pub(super) fn record_findings(
         finding,
         excused,
     };
+
     for finding in findings {
         let suppression = suppressions
             .iter()
@@ -97,6 +98,7 @@ pub(super) fn record_findings(
                 reason: suppression.reason.clone(),
                 until: suppression.until,
             });
+
         if let Some(expired) = expired {
             let message = format!(
                 "the suppression of {} expired on {} ({}): fix the finding, or renew the suppression if its \
@@ -108,6 +110,7 @@ pub(super) fn record_findings(
                 None,
             ));
         }
+
         recorded.push(located(finding, excused));
     }
 }
@@ -154,6 +157,7 @@ pub(super) fn assess_lock(
             .is_cluster
             .then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared)));
     };
+
     let spec = &lock.spec;
     let required = index.required_boundaries(name, lock, options);
     let (specs, checks): (Vec<_>, Vec<_>) = required
@@ -167,10 +171,12 @@ pub(super) fn assess_lock(
             Some(((required.name.as_str(), spec), check))
         })
         .unzip();
+
     let status = lock.status.as_deref().filter(|_| options.is_cluster);
     let owner = owner_uniqueness(status);
     let regression = status.and_then(epoch_regression);
     let blocked = status.and_then(blocked_grant);
+
     let facts = fencedlock_rules::lock::LockVerdictInput {
         class: spec.class,
         external_token: spec.compared_token(specs.iter().map(|(_, spec)| *spec).zip(checks)),
@@ -188,6 +194,7 @@ pub(super) fn assess_lock(
             .map(|(reason, message)| (*reason, message.as_str())),
     };
     let mut evaluation = fencedlock_rules::lock::evaluate(&facts);
+
     let fencing = options.is_cluster.then(|| {
         let computed = fenced::evaluate(&facts, |boundary| {
             index.fencing(&name.0, boundary, lock, options)
@@ -196,6 +203,7 @@ pub(super) fn assess_lock(
             .and_then(|status| worse_fencing(status, &computed))
             .unwrap_or(computed)
     });
+
     let mut findings = declared.findings.clone();
     if options.is_cluster {
         findings.extend(compare_with_status(lock, &mut evaluation));
@@ -209,6 +217,7 @@ pub(super) fn assess_lock(
         is_cluster: options.is_cluster,
     }));
     findings.extend(downgrade_finding(name, declared, index));
+
     record_findings(
         &mut result.findings,
         id,
@@ -217,6 +226,7 @@ pub(super) fn assess_lock(
         options.now,
         findings,
     );
+
     result.locks.push(EvaluatedLock {
         id: id.clone(),
         place: place.clone(),
@@ -227,6 +237,7 @@ pub(super) fn assess_lock(
         boundaries: summarize_boundaries(name, required, index, options.is_cluster),
         ownership: status.map(|status| Box::new(Ownership::from_status(status))),
     });
+
     fencing
 }
 
@@ -258,6 +269,7 @@ fn downgrade_finding(
             .is_some_and(|lease| index.critical.contains(&(&*name.0, None, Some(lease))));
         on_lease || index.critical.contains(&(&*name.0, Some(&*name.1), None))
     };
+
     (declared.class == Some(LockClass::EfficiencyOnly) && was_critical()).then(|| {
         let message = "this lock is CorrectnessCritical in the baseline, but is now declared \
                        EfficiencyOnly. Two owners would still corrupt the same data. If the old class was \
@@ -284,6 +296,7 @@ fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
         status.and_then(|status| find(&status.conditions, conditions::lock::OWNER_UNIQUE));
     let recorded =
         condition.and_then(|condition| Some((condition, reason::known(&condition.reason)?)));
+
     recorded.map_or_else(
         || OwnerUnique {
             status: Truth::Unknown,
@@ -316,6 +329,7 @@ fn epoch_regression(status: &FencedLockStatus) -> Option<(&'static str, String)>
 fn blocked_grant(status: &FencedLockStatus) -> Option<(&'static str, String)> {
     let condition = find(&status.conditions, conditions::lock::COMPLIANT)
         .filter(|_| status.verdict == Some(Verdict::Unproven))?;
+
     let is_stuck = status
         .owner
         .as_ref()
@@ -324,6 +338,7 @@ fn blocked_grant(status: &FencedLockStatus) -> Option<(&'static str, String)> {
             condition.reason.as_str(),
             reason::FLOOR_NOT_APPLIED | reason::TAKES_REFUSED
         );
+
     is_stuck.then(|| {
         Some((
             reason::known(&condition.reason)?,
@@ -350,6 +365,7 @@ fn compare_with_status(
             evaluation.verdict
         ));
     };
+
     if status.observed_generation != lock.generation {
         return differs(format!(
             "the operator's verdict {recorded:?} refers to an earlier generation of the lock (the audit \
@@ -357,10 +373,12 @@ fn compare_with_status(
             evaluation.verdict
         ));
     }
+
     let recorded_reason = status.reason.as_deref().unwrap_or_default();
     if (recorded, recorded_reason) == (evaluation.verdict, evaluation.reason) {
         return None;
     }
+
     let cause = if evaluation.reason == reason::GUARD_NOT_IN_FORCE {
         "the operator has not noticed that the guard is gone"
     } else {
@@ -371,6 +389,7 @@ fn compare_with_status(
          same objects: {cause}",
         evaluation.verdict, evaluation.reason
     );
+
     if let Some(reason) = reason::known(recorded_reason)
         .filter(|_| recorded < evaluation.verdict && recorded != Verdict::NotRequired)
     {
@@ -381,6 +400,7 @@ fn compare_with_status(
             .map(|condition| condition.message.clone())
             .unwrap_or_default();
     }
+
     differs(message)
 }
 
@@ -403,12 +423,14 @@ pub(super) fn assess_boundary(
         if let Some(lock) = parsed_lock {
             own_findings.extend(ineffective_fields(&lock.spec, &boundary.spec));
         }
+
         let account = index.accounts.0.get(name);
         own_findings.extend(
             account
                 .iter()
                 .flat_map(|account| account.findings.iter().cloned()),
         );
+
         let evaluation = evaluate_boundary(
             (boundary, &spec_additions(declared)),
             account,
@@ -426,6 +448,7 @@ pub(super) fn assess_boundary(
             },
         ));
     }
+
     let Declared {
         id,
         place,

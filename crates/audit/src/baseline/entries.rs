@@ -99,6 +99,7 @@ impl BaselineEntry {
         } else {
             object.to_string()
         };
+
         Self {
             rule: found.finding.rule.id.to_owned(),
             object,
@@ -198,10 +199,12 @@ impl Baseline {
         let pairs: Vec<_> = locks
             .map(|(written, rendered)| (key(written), key(rendered)))
             .collect();
+
         let recorded = self.locks.clone();
         for (written, _) in &pairs {
             self.locks.remove(written);
         }
+
         for (written, rendered) in pairs {
             if let Some(lock) = recorded.get(&rendered).or_else(|| recorded.get(&written)) {
                 self.locks.insert(rendered, lock.clone());
@@ -220,6 +223,7 @@ impl Baseline {
             .iter()
             .map(BaselineEntry::without_severity)
             .collect();
+
         let mut current = BTreeSet::new();
         for (written, found) in findings {
             let rendered = BaselineEntry::from_finding(found);
@@ -235,6 +239,7 @@ impl Baseline {
             }
             replaced.insert(written.without_severity());
         }
+
         self.findings.retain(|entry| {
             !entry.is_about_unread_input() && !replaced.contains(&entry.without_severity())
         });
@@ -275,11 +280,13 @@ impl Baseline {
             .iter()
             .map(|found| BaselineEntry::from_finding(found).without_severity())
             .collect();
+
         let fixed: Vec<_> = self
             .findings
             .iter()
             .filter(|entry| !current.contains(&entry.without_severity()))
             .collect();
+
         let expired = self.until.filter(|_| self.has_ended(now)).map(|until| {
             let message = format!(
                 "the baseline expired on {until}, so its findings count again: fix them, or set a later \
@@ -287,6 +294,7 @@ impl Baseline {
             );
             catalogue::BASELINE_OUTDATED.finds("until", message)
         });
+
         let obsolete = (!fixed.is_empty()).then(|| obsolete_entries(&fixed));
 
         expired.into_iter().chain(obsolete).collect()
@@ -323,6 +331,7 @@ fn obsolete_entries(entries: &[&BaselineEntry]) -> AuditFinding {
         listed.join(", "),
         and_more(entries.len() - listed.len())
     );
+
     catalogue::BASELINE_OUTDATED
         .finds("findings", message)
         .at_most(Severity::Info)

@@ -104,6 +104,7 @@ impl StoredBaseline {
         paths: &[String],
     ) -> Self {
         let mut entries = BTreeSet::new();
+
         for found in findings.iter().filter(|found| is_recorded(found)) {
             let entry = BaselineEntry::from_finding(found);
             let mut names = environments.of(found);
@@ -125,12 +126,14 @@ impl StoredBaseline {
             locks: baseline.locks.clone(),
             findings: entries,
         };
+
         if baseline.critical().next().is_some() {
             stored.paths = paths.to_vec();
         }
         if stored.findings.iter().any(|own| own.environment.is_some()) {
             stored.environments.clone_from(&environments.names);
         }
+
         stored
     }
 
@@ -159,6 +162,7 @@ impl StoredBaseline {
         }
 
         entries.retain(|entry| entry.without_environment().covers(&wanted));
+
         current.of(found).into_iter().all(|name| {
             entries
                 .iter()

@@ -139,6 +139,7 @@ impl Inventory {
         let workloads = self.workloads.iter().filter(|workload| {
             !workload.images.is_empty() && !workload.is_owned && workload.inferred_from.is_none()
         });
+
         workloads.map(|workload| WorkloadCommand {
             id: &workload.id,
             place: &workload.place,
@@ -166,14 +167,17 @@ impl Inventory {
     ) -> InventoryResult {
         let mut result = InventoryResult::default();
         let lease_permissions = self.rbac.resolve();
+
         let mut elections = Vec::new();
         let mut others = Vec::new();
         let claims = volumes::read_write_once_claims(&self.workloads);
         let mut roles = Vec::new();
+
         related::apply_scaling(&mut self.workloads);
         for workload in &self.workloads {
             result.workloads += usize::from(workload.has_pods() && !workload.is_owned);
             let locks = elections::detect(workload, &self.configs, &lease_permissions);
+
             let id = workload.reported_id();
             traits
                 .controllers
@@ -187,6 +191,7 @@ impl Inventory {
                     .into_iter()
                     .map(|container| (id.clone(), container)),
             );
+
             for mut election in locks.elections {
                 let findings = std::mem::take(&mut election.findings).into_iter();
                 result
@@ -200,6 +205,7 @@ impl Inventory {
             }
             others.extend(locks.others);
             roles.extend(locks.roles.into_iter().map(|role| (workload, role)));
+
             let concurrency = locks
                 .findings
                 .into_iter()
@@ -217,15 +223,18 @@ impl Inventory {
                 .findings
                 .extend(findings.map(|finding| workload.locate(finding)));
         }
+
         for (workload, finding) in related::findings(&roles, &self.workloads) {
             result.findings.push(workload.locate(finding));
         }
         drop(roles);
         drop(self.workloads);
+
         result
             .findings
             .extend(sharing::findings(&elections, declared));
         result.findings.extend(disjoint_locks::findings(&elections));
+
         for found in elections
             .into_iter()
             .map(|election| election.lock)
@@ -235,10 +244,12 @@ impl Inventory {
                 result.classify(found, declared);
             }
         }
+
         // Sort in manifest order.
         result
             .unclassified
             .sort_by(|one, other| one.place.cmp(&other.place));
+
         let elections = result
             .unclassified
             .iter()
@@ -251,6 +262,7 @@ impl Inventory {
                 _ => None,
             });
         let elected: HashSet<(Arc<str>, String)> = elections.collect();
+
         for mut lease in self.leases {
             let id = lease.id().clone();
             let invalid = std::mem::take(&mut lease.suppression_errors).into_iter();
@@ -262,6 +274,7 @@ impl Inventory {
                 result.classify(lease.found(), declared);
             }
         }
+
         result
     }
 }

@@ -55,6 +55,7 @@ pub(super) fn from_manifest(value: &Value, kind: &str) -> PodConcurrency {
         (_, 1) => {}
         (_, replicas) => return PodConcurrency::replicas(replicas),
     }
+
     let surge = ["rollingUpdate", "rollingParams", "canary"]
         .into_iter()
         .find_map(|strategy| spec(&format!("strategy/{strategy}/maxSurge")));
@@ -62,10 +63,12 @@ pub(super) fn from_manifest(value: &Value, kind: &str) -> PodConcurrency {
     let never_surges = surge.is_some_and(|surge| {
         surge.as_i64() == Some(0) || ["0", "0%"].iter().any(|none| surge.as_str() == Some(*none))
     });
+
     let is_recreated = spec("strategy/type").is_some_and(|strategy| strategy == "Recreate");
     // OpenKruise's CloneSet starts extra pods during a rollout only if it sets `maxSurge`.
     let surges = ["Deployment", "DeploymentConfig", "Rollout"].contains(&kind)
         || kind == "CloneSet" && surge.is_some();
+
     if surges && !never_surges && !is_recreated {
         PodConcurrency::Overlapping
     } else {

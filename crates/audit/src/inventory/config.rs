@@ -56,6 +56,7 @@ pub fn parse(value: &Value, id: &ObjectId) -> Config {
     let mut values = Vec::new();
     let mut fencing_off = Vec::new();
     let mut signs = SignSet::default();
+
     for (key, value) in value
         .get("data")
         .and_then(Value::as_object)
@@ -66,12 +67,14 @@ pub fn parse(value: &Value, id: &ObjectId) -> Config {
         let Some(text) = value.as_str().filter(|_| key != "_example") else {
             continue;
         };
+
         if text.len() <= MAX_VALUE_LEN {
             values.push((key.clone(), text.to_owned()));
         }
         if fencing_off::turns_off(key, text) {
             fencing_off.push((key.clone(), text.trim().contains('\n')));
         }
+
         let mut record = |name: &str, value: &str| {
             settings.extend(settings::from_entry(name, Some(value), || {
                 format!("ConfigMap {}, key {key}", id.name)
@@ -83,6 +86,7 @@ pub fn parse(value: &Value, id: &ObjectId) -> Config {
             systems::for_each_entry(text, &mut record);
         }
     }
+
     Config {
         namespace: id.namespace.clone(),
         name: id.name.clone(),
@@ -129,11 +133,13 @@ impl ConfigMaps {
             }
             FencingSetting::Unset => {}
         }
+
         let keys = |name: &str| {
             self.get(namespace, name)
                 .into_iter()
                 .flat_map(|config| &config.fencing_off)
         };
+
         let variables = container
             .config_variables
             .iter()
@@ -145,14 +151,17 @@ impl ConfigMaps {
                     _ => holds_setting,
                 }
             });
+
         let whole = container
             .whole_configs
             .iter()
             .flat_map(|name| keys(name).map(move |(key, is_file)| (name, key, *is_file)));
+
         let found = variables
             .map(|(_, (name, key))| (name, key, false))
             .chain(whole);
         let (name, key, is_in_file) = found.min_by_key(|(_, _, is_file)| *is_file)?;
+
         Some(fencing_off::finding(
             &container.name,
             &format!("ConfigMap {name}, key {key}"),

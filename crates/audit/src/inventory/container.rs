@@ -80,6 +80,7 @@ fn known_variables<'a>(container: &'a Value, namespace: &'a str) -> Vec<(&'a str
         } else {
             variable["value"].as_str()
         };
+
         if let Some((name, value)) = variable["name"].as_str().zip(value) {
             let expanded = expand(value, &known);
             known.push((
@@ -92,6 +93,7 @@ fn known_variables<'a>(container: &'a Value, namespace: &'a str) -> Vec<(&'a str
             ));
         }
     }
+
     known
 }
 
@@ -118,11 +120,13 @@ pub(super) fn parse_container(
     pod: &PodContext<'_>,
 ) -> ParsedContainer {
     let text = |field: &str| value[field].as_str().unwrap_or_default();
+
     let known = known_variables(value, pod.namespace);
     let written = list(value, "command")
         .chain(list(value, "args"))
         .filter_map(Value::as_str);
     let arguments: Vec<_> = written.map(|text| expand(text, &known)).collect();
+
     let mut parsed = ParsedContainer {
         name: text("name").to_owned(),
         is_init,
@@ -135,6 +139,7 @@ pub(super) fn parse_container(
         },
         ..ParsedContainer::default()
     };
+
     let mut variables: Vec<(&str, Option<Cow<'_, str>>)> = Vec::new();
     for variable in list(value, "env") {
         let Some(name) = variable["name"].as_str() else {
@@ -149,6 +154,7 @@ pub(super) fn parse_container(
         );
         variables.push((name, literal.map(Cow::Owned)));
     }
+
     parsed.settings.shrink_to_fit();
     parsed.resolve_references(value, &known);
     parsed.add_configs(value, pod, |path| {
@@ -159,11 +165,13 @@ pub(super) fn parse_container(
             .chain(values)
             .any(|word| word.contains(path))
     });
+
     parsed.fencing = FencingSetting::read(&arguments, &variables);
     let image = image_repository(text("image"));
     parsed.signs = catalog()
         .signs
         .scan_container(image, &arguments, variables.into_iter());
+
     if !parsed.signs.is_empty() {
         let hosts = known
             .iter()
@@ -173,11 +181,13 @@ pub(super) fn parse_container(
             hash,
             database_hosts: hosts.map(str::to_owned).collect(),
         }));
+
         let runs_to_completion =
             !pod.is_long_running || is_init && text("restartPolicy") != "Always";
         parsed.replaces_entrypoint = list(value, "command").next().is_some()
             && entrypoint::is_replaced(image, &arguments, runs_to_completion);
     }
+
     parsed
 }
 
@@ -191,6 +201,7 @@ impl ParsedContainer {
             .unexpanded
             .iter()
             .flat_map(|argument| argument.split("$(").skip(1));
+
         let known = names.filter_map(|rest| {
             let name = rest.split_once(')')?.0;
             let single = self
@@ -209,6 +220,7 @@ impl ParsedContainer {
             Some((name, values.find(|value| !value.is_empty())?))
         });
         let known: Vec<_> = known.collect();
+
         self.unexpanded
             .iter()
             .filter(|_| !known.is_empty())
@@ -226,10 +238,12 @@ impl ParsedContainer {
                 literal.unwrap_or_default().split_whitespace(),
             ));
         }
+
         let field = |name: &str| key_ref[name].as_str().map(str::to_owned);
         let reference = field("name").zip(field("key"));
         self.configs
             .extend(reference.as_ref().map(|(config, _)| (config.clone(), true)));
+
         let value = literal.filter(|text| !text.contains('$'));
         if let Some(setting) = settings::from_entry(name, value, || format!("variable {name}")) {
             if setting.kind == SettingKind::Framework {
@@ -242,6 +256,7 @@ impl ParsedContainer {
                 ..setting
             });
         }
+
         self.config_variables
             .extend(reference.map(|reference| (name.to_owned(), reference)));
     }
@@ -257,6 +272,7 @@ impl ParsedContainer {
                     .rev()
                     .find(|(name, value)| *name == variable && !value.contains('$'));
                 setting.value = found.map(|(_, value)| value.to_string());
+
                 let named = self
                     .config_variables
                     .iter()
@@ -286,6 +302,7 @@ impl ParsedContainer {
     ) {
         self.configs
             .extend(imported_configs(container).map(|config| (config.to_owned(), true)));
+
         let mut whole_configs: Vec<_> = imported_configs(container).map(str::to_owned).collect();
         for mount in list(container, "volumeMounts") {
             let text = |field: &str| mount[field].as_str().unwrap_or_default();
@@ -299,6 +316,7 @@ impl ParsedContainer {
                 whole_configs.push((*config).to_owned());
             }
         }
+
         self.whole_configs = whole_configs.into();
     }
 }
@@ -314,18 +332,21 @@ const MAX_EXPANDED_LEN: usize = 64 << 10;
 fn expand<'a>(text: &'a str, variables: &[(&str, impl AsRef<str>)]) -> Cow<'a, str> {
     let mut rest = text;
     let mut expanded = String::new();
+
     while let Some((before, after)) = rest.split_once("$(")
         && expanded.len() < MAX_EXPANDED_LEN
     {
         let Some((name, remainder)) = after.split_once(')') else {
             break;
         };
+
         // The last definition of a name wins.
         let value = variables
             .iter()
             .rev()
             .find(|(defined, _)| *defined == name)
             .map(|(_, value)| value.as_ref());
+
         expanded.push_str(before);
         if let Some(value) = value {
             expanded.push_str(value);
@@ -335,6 +356,7 @@ fn expand<'a>(text: &'a str, variables: &[(&str, impl AsRef<str>)]) -> Cow<'a, s
             rest = after;
         }
     }
+
     if expanded.is_empty() {
         text.into()
     } else {

@@ -93,6 +93,7 @@ impl Declarations {
             }
             _ => false,
         };
+
         // A workload can use several Leases. A lock that names the workload declares only the lock's own
         // Lease.
         let covers_lock = |leases: &BTreeSet<Option<String>>| match &detected.form {
@@ -103,6 +104,7 @@ impl Declarations {
             LockMechanism::Elsewhere { .. } => leases.contains(&None),
             _ => true,
         };
+
         on_lease
             || self
                 .leases_for_workload(&detected.object)

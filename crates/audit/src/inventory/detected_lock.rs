@@ -174,6 +174,7 @@ impl DetectedLock {
                 return catalogue::UNFENCED_SINGLETON.finds(single.key(), single.message());
             }
         };
+
         catalogue::UNCLASSIFIED_LEADER_ELECTION.finds(container, message)
     }
 }

@@ -36,6 +36,7 @@ impl<'a> LockUser<'a> {
             } => (container, (&**system, &**namespace, name.as_deref())),
             _ => return None,
         };
+
         Some(Self {
             container,
             detected,
@@ -83,6 +84,7 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
         else {
             continue;
         };
+
         let program = for_whole_cluster.map(|program| WorkKey::Application(program, name));
         all.extend(
             program
@@ -91,12 +93,14 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
                 .map(|work| (work, owner)),
         );
     }
+
     all.sort_by(|(a, _), (b, _)| a.cmp(b));
     let mut findings = Vec::new();
     for owners in all.chunk_by(|(a, _), (b, _)| a == b) {
         let [(work, first), others @ ..] = owners else {
             continue;
         };
+
         // One workload can take several locks.
         for (_, other) in others.iter().filter(|(_, other)| {
             other.detected.object != first.detected.object && other.lock != first.lock
@@ -107,6 +111,7 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
                 }
                 WorkKey::Name(..) => "they appear to be two versions of one application".to_owned(),
             };
+
             let message = format!(
                 "container {:?} {} a leader on {}, and {} on {}: {explanation}. Separate locks provide \
                  no mutual exclusion, so both are active at once. Run only one of them, or configure both \
@@ -117,6 +122,7 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
                 first.detected.object,
                 first.describe_lock(),
             );
+
             findings.push(
                 other
                     .detected
@@ -124,5 +130,6 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
             );
         }
     }
+
     findings
 }

@@ -91,6 +91,7 @@ pub(super) fn detect(
             .collect(),
         ..WorkloadLocks::default()
     };
+
     let mut containers = Vec::new();
     for container in &workload.containers {
         containers.push(resolve_container(
@@ -100,6 +101,7 @@ pub(super) fn detect(
             &mut detected,
         ));
     }
+
     let writable = writable_leases(workload, accounts);
     let account = || {
         format!(
@@ -107,6 +109,7 @@ pub(super) fn detect(
             workload.election_account.as_deref().unwrap_or_default()
         )
     };
+
     let new_election =
         |resolved: &ResolvedContainer<'_>, lock: Option<&SystemLock>, evidence: String| {
             let (times, findings) = check_election(workload, resolved, lock);
@@ -121,6 +124,7 @@ pub(super) fn detect(
                     .map(|lock| lock.system),
             }
         };
+
     for resolved in &containers {
         let (objects, others): (Vec<&SystemLock>, Vec<&SystemLock>) =
             resolved.locks.iter().partition(|lock| lock.is_object());
@@ -128,6 +132,7 @@ pub(super) fn detect(
         detected.controller = detected
             .controller
             .or_else(|| known.map(|lock| lock.system));
+
         // A file lock only matters between pods that share a volume.
         let others = others
             .into_iter()
@@ -140,6 +145,7 @@ pub(super) fn detect(
                 lock.evidence(),
             ))
         }));
+
         let enabled_by_default: Vec<_> = objects.iter().filter(|lock| lock.by_default).collect();
         let evidence = match &resolved.state {
             ElectionState::Enabled(source) => source.clone(),
@@ -171,6 +177,7 @@ pub(super) fn detect(
             }
             _ => continue,
         };
+
         if objects.is_empty() {
             detected
                 .elections
@@ -194,10 +201,12 @@ pub(super) fn detect(
             .iter()
             .find(|resolved| !resolved.container.is_init && !resolved.takes_no_lock)
     };
+
     if let (Some(_), true, Some(main)) = (writable, has_no_evidence, main()) {
         let evidence = format!("{}, which is the only evidence, {MAY_BE_OFF}", account());
         detected.elections.push(new_election(main, None, evidence));
     }
+
     detected
 }
 
@@ -210,6 +219,7 @@ fn locate(workload: &Workload, mut form: LockMechanism) -> DetectedLock {
     {
         *shown_by = format!("{shown_by}, inferred from chart {}", inferred.chart);
     }
+
     DetectedLock {
         object: workload.reported_id().clone(),
         place: workload.place.clone(),
@@ -238,6 +248,7 @@ fn resolve_container<'a>(
         });
     let arguments = container.expanded_arguments(|key| configs.value(namespace, key));
     let referred = catalog().signs.scan_container("", &arguments, referred);
+
     let config_signs = |is_read: bool| {
         let of_kind = container
             .configs
@@ -247,6 +258,7 @@ fn resolve_container<'a>(
             .filter_map(|(name, _)| configs.signs(namespace, name))
             .collect::<Vec<_>>()
     };
+
     let certain: Vec<&SignSet> = [&referred, &container.signs, &workload.signs]
         .into_iter()
         .chain(config_signs(true))
@@ -256,8 +268,10 @@ fn resolve_container<'a>(
         uncertain: config_signs(false),
         replaces_entrypoint: container.replaces_entrypoint,
     };
+
     let settings = election_settings(workload, container, configs);
     let state = election_state(&settings);
+
     let workload_name = systems::WorkloadName {
         name: &workload.id.name,
         namespace,
@@ -268,6 +282,7 @@ fn resolve_container<'a>(
         takes_no_lock,
         is_pooler,
     } = catalog().match_container(&view, workload_name);
+
     let WorkloadLocks {
         findings,
         roles,
@@ -279,6 +294,7 @@ fn resolve_container<'a>(
             .iter()
             .filter_map(|alone| single_instance_finding(workload, container, *alone)),
     );
+
     let mut kinds: Vec<_> = is_pooler.then_some(RoleKind::Pooler).into_iter().collect();
     if let Some(backend) = &container.backend {
         // `election_account` is set only for a long-running workload whose manifest is in the input.
@@ -301,10 +317,12 @@ fn resolve_container<'a>(
             RoleKind::SessionLocks(lock.system, hosts.collect())
         }));
     }
+
     roles.extend(kinds.into_iter().map(|kind| ContainerRole {
         container: container.name.clone(),
         kind,
     }));
+
     if let (ElectionState::Disabled(source), PodConcurrency::Several(why)) =
         (&state, &workload.concurrency)
     {
@@ -326,6 +344,7 @@ fn resolve_container<'a>(
         );
         disabled.push(container.name.clone());
     }
+
     ResolvedContainer {
         container,
         settings,
@@ -342,6 +361,7 @@ fn election_settings<'a>(
     configs: &'a ConfigMaps,
 ) -> Vec<Cow<'a, ElectionSetting>> {
     let namespace = &workload.id.namespace;
+
     let files = container.configs.iter().flat_map(|(name, is_read)| {
         configs
             .settings(namespace, name)
@@ -358,6 +378,7 @@ fn election_settings<'a>(
                 }
             })
     });
+
     let own = container.settings.iter().map(|setting| {
         let referred = || {
             configs.value(
@@ -375,6 +396,7 @@ fn election_settings<'a>(
             })
         })
     });
+
     files.chain(own).collect()
 }
 
@@ -387,6 +409,7 @@ fn election_state(settings: &[Cow<'_, ElectionSetting>]) -> ElectionState {
         let Some(value) = &switch.value else {
             return ElectionState::Unknown(switch.source.clone());
         };
+
         // A missing ConfigMap key leaves the variable unset, which most applications treat as false.
         let is_unset = value.is_empty() && switch.reference.is_some();
         let value = if is_unset {
@@ -394,6 +417,7 @@ fn election_state(settings: &[Cow<'_, ElectionSetting>]) -> ElectionState {
         } else {
             parse_bool(value)
         };
+
         match value.map(|value| value == (switch.kind == SettingKind::Enable)) {
             Some(true) => return ElectionState::Enabled(switch.source.clone()),
             Some(false) => return ElectionState::Disabled(switch.source.clone()),
@@ -401,6 +425,7 @@ fn election_state(settings: &[Cow<'_, ElectionSetting>]) -> ElectionState {
             None => {}
         }
     }
+
     let configures_election = |setting: &&Cow<'_, ElectionSetting>| {
         setting.certain && !matches!(setting.kind, SettingKind::Identity | SettingKind::Other)
     };
@@ -440,6 +465,7 @@ fn election_mechanism(
     if let Some(lock) = lock.filter(|lock| lock.kind != "Lease") {
         return non_lease_mechanism(workload, resolved.container, lock, evidence);
     }
+
     // A name such as `leaseName` does not show that there is an election, but it describes a known one.
     let setting = |what: SettingKind| {
         resolved
@@ -454,6 +480,7 @@ fn election_mechanism(
             .clone()
             .filter(|value| !value.is_empty() && !value.contains('$'))
     };
+
     // With several Leases, a generic name setting cannot be attributed to one of them.
     let has_one_lease = resolved
         .locks
@@ -465,6 +492,7 @@ fn election_mechanism(
         .filter(|writable| writable.len() == 1)
         .and_then(|writable| writable.first().cloned());
     let generic_setting = |what| has_one_lease.then(|| last(what)).flatten();
+
     // An application-specific setting takes precedence over a generic one.
     let named = |defined: Option<&ResolvedName>, generic: Option<String>| match defined {
         Some(defined) if defined.is_set || generic.is_none() => Some(defined.text.clone()),
@@ -474,12 +502,14 @@ fn election_mechanism(
         lock.and_then(|lock| lock.name.as_ref()),
         generic_setting(SettingKind::Name).or_else(|| only_writable.filter(|_| has_one_lease)),
     );
+
     // A variable that the input does not define replaces the default, and usually holds the pod's namespace.
     let unresolved = setting(SettingKind::Namespace).filter(|setting| setting.value.is_none());
     let generic = last(SettingKind::Namespace)
         .or_else(|| unresolved.map(|_| workload.id.namespace.to_string()));
     let namespace = named(lock.and_then(|lock| lock.namespace.as_ref()), generic).map(Into::into);
     let namespace = namespace.unwrap_or_else(|| workload.id.namespace.clone());
+
     let container = resolved.container.name.clone();
     let legacy_kind = match last(SettingKind::LockKind)
         .as_deref()
@@ -498,6 +528,7 @@ fn election_mechanism(
             };
         }
     };
+
     LockMechanism::Elsewhere {
         container,
         system: legacy_kind.to_owned(),
@@ -520,6 +551,7 @@ fn non_lease_mechanism(
             |named| named.text.as_str().into(),
         )
     });
+
     LockMechanism::Elsewhere {
         container: container.name.clone(),
         system: lock.kind.to_owned(),
@@ -542,11 +574,13 @@ fn single_instance_finding(
         consequence: why,
         fix,
     } = alone;
+
     let severity = match (&workload.concurrency, fix) {
         (PodConcurrency::Overlapping, Some(_)) => return None,
         (PodConcurrency::Overlapping, None) => Severity::Info,
         _ => Severity::Warning,
     };
+
     let fix = fix.unwrap_or(
         "Run one pod with strategy Recreate. If concurrent instances cause damage, also fence the store that it \
          writes to",
@@ -556,6 +590,7 @@ fn single_instance_finding(
     } else {
         ""
     };
+
     let message = format!(
         "container {:?} ({system}{inferred}) must run as a single instance, but {when}: {why}. {fix}",
         container.name
@@ -584,6 +619,7 @@ fn check_election(
         lock.and_then(|lock| lock.times)
             .unwrap_or(timing::CLIENT_GO_DEFAULTS),
     );
+
     let fixed = settings
         .iter()
         .rev()
@@ -613,6 +649,7 @@ fn check_election(
         );
         findings.push(rule::SHARED_IDENTITY.finds(&container.name, message));
     }
+
     (times, findings)
 }
 

@@ -57,6 +57,7 @@ pub(super) fn is_replaced(
             words.find(|word| !word.starts_with('-') && !PREFIXES.contains(word))
         })
         .filter(|program| !UTILITIES.contains(program));
+
     let names: Vec<_> = file_name(image)
         .split(['-', '_'])
         .filter(|name| name.len() > 2)
@@ -68,6 +69,7 @@ pub(super) fn is_replaced(
                 .chain(&names)
                 .any(|name| word.contains(name))
     };
+
     programs.next().is_none()
         || runs_to_completion
             && !line

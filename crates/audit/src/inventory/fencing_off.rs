@@ -33,6 +33,7 @@ impl FencingSetting {
             .clone()
             .rfind(|(name, _)| *name == VARIABLE)
             .is_some_and(|(_, value)| value == "on");
+
         if arguments
             .iter()
             .any(|argument| assigns_off(argument) && (!is_on || argument.contains(VARIABLE)))

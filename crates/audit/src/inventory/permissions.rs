@@ -69,6 +69,7 @@ pub(super) fn parse_role(value: &Value, id: &ObjectId) -> Option<Rights> {
             renewing.into_iter().flatten().collect()
         }
     });
+
     let selectors = value["aggregationRule"]["clusterRoleSelectors"]
         .as_array()
         .into_iter()
@@ -77,6 +78,7 @@ pub(super) fn parse_role(value: &Value, id: &ObjectId) -> Option<Rights> {
         .map(|selector| labels(selector.get("matchLabels")))
         .filter(|labels| !labels.is_empty())
         .collect();
+
     let write_rules: Box<[_]> = rules()
         .filter_map(|rule| rbac::PolicyRule::deserialize(rule).ok())
         .filter(|rule| {
@@ -87,6 +89,7 @@ pub(super) fn parse_role(value: &Value, id: &ObjectId) -> Option<Rights> {
                     .any(|verb| verb.starts_with("impersonate"))
         })
         .collect();
+
     (leases.is_some() || !write_rules.is_empty() || !aggregates.is_empty()).then(|| Rights {
         write_rules,
         role: role_key(id),
@@ -137,6 +140,7 @@ pub(super) fn parse_binding(value: &Value, id: &ObjectId) -> Option<Binding> {
     } else {
         id.namespace.clone()
     };
+
     let subjects = value
         .get("subjects")
         .and_then(Value::as_array)
@@ -150,6 +154,7 @@ pub(super) fn parse_binding(value: &Value, id: &ObjectId) -> Option<Binding> {
         // A permission that every account has is no evidence of an election.
         Some((namespace?.into(), name.map(Arc::from)))
     });
+
     let account = text("/metadata/annotations/fencedlock.dev~1service-account");
     let lock = text("/metadata/annotations/fencedlock.dev~1lock");
     let binding = Binding {
@@ -162,6 +167,7 @@ pub(super) fn parse_binding(value: &Value, id: &ObjectId) -> Option<Binding> {
         namespace,
         is_for_all,
     };
+
     (is_for_all || !binding.accounts.is_empty()).then_some(binding)
 }
 
@@ -248,6 +254,7 @@ impl ManifestRbac {
     fn aggregated<'a>(&'a self, role: &'a Rights) -> Vec<&'a Rights> {
         let mut roles = vec![role];
         let mut selectors: Vec<_> = role.aggregates.iter().collect();
+
         while let Some(selector) = selectors.pop() {
             for other in self.roles.values().filter(|other| {
                 selector
@@ -260,6 +267,7 @@ impl ManifestRbac {
                 }
             }
         }
+
         roles
     }
 
@@ -271,6 +279,7 @@ impl ManifestRbac {
         let is_account = |(bound_namespace, named): &(Arc<str>, Option<Arc<str>>)| {
             bound_namespace == namespace && named.as_ref().is_none_or(|named| named == name)
         };
+
         let mut rules = Vec::new();
         for binding in self
             .bindings
@@ -291,6 +300,7 @@ impl ManifestRbac {
                 (None, _) => {}
             }
         }
+
         rules
     }
 
@@ -302,6 +312,7 @@ impl ManifestRbac {
             else {
                 continue;
             };
+
             for lease in role.leases.iter().flatten() {
                 let accounts = binding
                     .accounts
@@ -313,6 +324,7 @@ impl ManifestRbac {
                     .extend(accounts.map(|account| ((namespace.clone(), lease.clone()), account)));
             }
         }
+
         holders
     }
 
@@ -327,6 +339,7 @@ impl ManifestRbac {
             if leases.is_empty() {
                 return Some(BTreeSet::new());
             }
+
             let names: &mut BTreeSet<String> = names.get_or_insert_default();
             let room = MAX_LEASE_NAMES.saturating_sub(names.len());
             names.extend(
@@ -338,12 +351,14 @@ impl ManifestRbac {
                     .collect::<Vec<_>>(),
             );
         }
+
         names
     }
 
     /// The accounts that may write Leases other than the nodes' heartbeats.
     pub(crate) fn resolve(&self) -> LeasePermissions {
         let mut resolved = LeasePermissions::default();
+
         // Cache the result per role, because many bindings refer to the same one.
         let mut by_role: BTreeMap<&RoleKey, Option<BTreeSet<String>>> = BTreeMap::new();
         for binding in &self.bindings {
@@ -354,6 +369,7 @@ impl ManifestRbac {
             if binding.namespace.as_deref() == Some(NODE_LEASES) {
                 continue;
             }
+
             for (namespace, account) in &binding.accounts {
                 let writable = match account {
                     Some(account) => resolved
@@ -368,12 +384,14 @@ impl ManifestRbac {
                 writable.extend(names.iter().cloned());
             }
         }
+
         for account in resolved.by_account.keys() {
             resolved
                 .by_name
                 .entry(account.1.clone())
                 .or_insert_with(|| account.clone());
         }
+
         resolved
     }
 }

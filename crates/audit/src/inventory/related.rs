@@ -46,9 +46,11 @@ pub(super) fn apply_scaling(workloads: &mut [Workload]) {
             );
         }
     }
+
     if scaled.is_empty() {
         return;
     }
+
     for Workload {
         id, concurrency, ..
     } in workloads
@@ -74,6 +76,7 @@ pub(super) fn findings<'a>(
         .filter(|(_, role)| matches!(role.kind, RoleKind::Pooler))
         .map(|(workload, _)| *workload)
         .collect();
+
     let mut first_copies = HashMap::new();
     let mut findings = Vec::new();
     for (workload, ContainerRole { container, kind }) in roles {
@@ -121,6 +124,7 @@ pub(super) fn findings<'a>(
             RoleKind::Pooler => {}
         }
     }
+
     findings
 }
 
@@ -129,11 +133,13 @@ fn reaches(client: &Workload, host: &str, pooler: &Workload, all: &[Workload]) -
     if ["localhost", "127.0.0.1"].contains(&host) {
         return client.id == pooler.id;
     }
+
     let mut labels = host.split('.');
     let (name, namespace) = (
         labels.next().unwrap_or_default(),
         labels.next().unwrap_or(&client.id.namespace),
     );
+
     let selects_pooler = |service: &Workload| match service.relation.as_deref() {
         Some(Relation::Selects(selector))
             if (&*service.id.namespace, &*service.id.name) == (namespace, name) =>
@@ -146,6 +152,7 @@ fn reaches(client: &Workload, host: &str, pooler: &Workload, all: &[Workload]) -
         }
         _ => None,
     };
+
     *pooler.id.namespace == *namespace
         && all
             .iter()

@@ -31,6 +31,7 @@ pub(crate) fn parse(value: &Value, kind: &str) -> Option<Relation> {
         "argoproj.io/Rollout" => ("workloadRef", "replicas", 1),
         _ => return None,
     };
+
     let spec = &value["spec"];
     let concurrency = match spec[replicas].as_i64().unwrap_or(default) {
         1 if target == "workloadRef" => PodConcurrency::Overlapping,
@@ -41,6 +42,7 @@ pub(crate) fn parse(value: &Value, kind: &str) -> Option<Relation> {
             value["metadata"]["name"].as_str()?
         )),
     };
+
     Some(Relation::Scales {
         kind: spec[target]["kind"]
             .as_str()
@@ -93,9 +95,11 @@ pub(super) fn backend_hash(container: &Value, image: &str, pods: &Value) -> u64 
     const CONNECTION: &[&str] = &[
         "HOST", "URL", "URI", "DSN", "ADDR", "REDIS", "BROKER", "DATABASE", "DB_NAME", "SETTINGS",
     ];
+
     let list = |field: &str| container[field].as_array().into_iter().flatten();
     let mut hasher = DefaultHasher::new();
     (image, &container["envFrom"], &pods["volumes"]).hash(&mut hasher);
+
     let mut words = list("command")
         .chain(list("args"))
         .filter_map(Value::as_str)
@@ -107,6 +111,7 @@ pub(super) fn backend_hash(container: &Value, image: &str, pods: &Value) -> u64 
             _ => word.hash(&mut hasher),
         }
     }
+
     let is_connection = |variable: &&Value| {
         variable["name"]
             .as_str()
@@ -115,5 +120,6 @@ pub(super) fn backend_hash(container: &Value, image: &str, pods: &Value) -> u64 
     let mut variables: Vec<_> = list("env").filter(is_connection).collect();
     variables.sort_by_key(|variable| variable["name"].as_str());
     variables.hash(&mut hasher);
+
     hasher.finish()
 }

@@ -49,6 +49,7 @@ impl Release {
                 .and_then(yaml::parse_value)
                 .unwrap_or_default()
         };
+
         let release = |chart: &Value, namespace: &Value, values| {
             let chart = chart
                 .as_str()?
@@ -62,10 +63,12 @@ impl Release {
                 values,
             })
         };
+
         let spec = &object["spec"];
         let group = object["apiVersion"]
             .as_str()
             .and_then(|version| version.split('/').next());
+
         match (
             group.unwrap_or_default(),
             object["kind"].as_str().unwrap_or_default(),
@@ -206,6 +209,7 @@ impl Release {
         } else {
             find_images(&self.values, &self.chart, true, 1, &mut containers);
         }
+
         let namespace = self
             .namespace
             .as_deref()
@@ -214,6 +218,7 @@ impl Release {
             namespace,
             ..id.clone()
         };
+
         let workload = |InferredContainer {
                             manifest,
                             values,
@@ -222,6 +227,7 @@ impl Release {
             let object = json!({"metadata": metadata, "spec": {"template": {"spec": {"containers": [manifest]}}}});
             let mut workload = workload::parse(&object, "", &target, place)?;
             let container = workload.containers.first_mut()?;
+
             flatten_value("", &values, &mut |key: &str, value: &str| {
                 container
                     .settings
@@ -235,6 +241,7 @@ impl Release {
                         .scan_setting(&key[start..], value, &mut container.signs);
                 }
             });
+
             Some(InventoryFact::Workload(Workload {
                 inferred_from: Some(Box::new(InferredFrom {
                     release: id.clone(),
@@ -246,6 +253,7 @@ impl Release {
                 ..workload
             }))
         };
+
         containers.into_iter().filter_map(workload).collect()
     }
 
@@ -261,6 +269,7 @@ impl Release {
         if own["enabled"] == false {
             return None;
         }
+
         let mut values = own.as_object().cloned().unwrap_or_default();
         values.retain(|key, _| !all.iter().any(|other| other.values.as_ref() == Some(key)));
         // Later settings take precedence.
@@ -268,6 +277,7 @@ impl Release {
             .values
             .get("global")
             .map(|global| ("global".to_owned(), global.clone()));
+
         let name = container.image.rsplit('/').next().unwrap_or_default();
         let mut manifest = manifest(name, &container.image, &container.args, own);
         if let (Some(name), Some(variables)) = (
@@ -276,6 +286,7 @@ impl Release {
         ) {
             variables.insert(1, json!({"name": name, "value": "$(POD_NAMESPACE)"}));
         }
+
         Some(InferredContainer {
             manifest,
             values: Value::Object(global.into_iter().chain(values).collect()),
@@ -335,9 +346,11 @@ fn find_images(
         "extraArgs",
         "env",
     ];
+
     let Some(fields) = values.as_object().filter(|_| values["enabled"] != false) else {
         return;
     };
+
     let replicas = replicas(values).unwrap_or(inherited_replicas);
     let image = values["image"]["repository"]
         .as_str()
@@ -353,6 +366,7 @@ fn find_images(
             replicas,
         });
     }
+
     for (key, value) in fields {
         find_images(
             value,
@@ -371,6 +385,7 @@ fn manifest(name: &str, image: &str, default_arguments: &[String], values: &Valu
             .as_str()
             .map_or_else(|| value.to_string(), str::to_owned)
     };
+
     let entries = |keys: &[&str], from_pair: &dyn Fn(&str, &Value) -> Value| -> Vec<Value> {
         let of_key = |key: &&str| match &values[*key] {
             Value::Array(items) => items.clone(),
@@ -382,6 +397,7 @@ fn manifest(name: &str, image: &str, default_arguments: &[String], values: &Valu
         };
         keys.iter().flat_map(of_key).collect()
     };
+
     let flag = |name: &str, value: &Value| {
         format!("--{}={}", name.trim_start_matches('-'), scalar(value)).into()
     };
@@ -389,11 +405,13 @@ fn manifest(name: &str, image: &str, default_arguments: &[String], values: &Valu
         Some(source) => json!({"name": name, "valueFrom": source}),
         None => json!({"name": name, "value": scalar(value)}),
     };
+
     let mut arguments: Vec<Value> = default_arguments
         .iter()
         .map(|argument| argument.as_str().into())
         .collect();
     arguments.extend(entries(&["args", "extraArgs", "additionalArgs"], &flag));
+
     let mut variables = vec![
         json!({"name": "POD_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}),
     ];
@@ -401,5 +419,6 @@ fn manifest(name: &str, image: &str, default_arguments: &[String], values: &Valu
         &["env", "extraEnv", "extraEnvs", "extraEnvVars"],
         &variable,
     ));
+
     json!({"name": name, "image": image, "command": values["command"], "args": arguments, "env": variables})
 }

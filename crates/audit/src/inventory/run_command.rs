@@ -17,6 +17,7 @@ pub(crate) fn parse(arguments: &[impl AsRef<str>]) -> Box<[RunLock]> {
     {
         return Box::default();
     }
+
     let lines = arguments
         .iter()
         .flat_map(|argument| argument.as_ref().lines());
@@ -25,6 +26,7 @@ pub(crate) fn parse(arguments: &[impl AsRef<str>]) -> Box<[RunLock]> {
         .flat_map(|line| line.split(|c: char| c.is_whitespace() || ";&|".contains(c)))
         .filter(|word| !["", "\\"].contains(word))
         .collect();
+
     let is_run =
         |at: &usize| words[at - 1].rsplit('/').next() == Some("fencedlock") && words[*at] == "run";
     let run_lock = |at: usize| {
@@ -41,6 +43,7 @@ pub(crate) fn parse(arguments: &[impl AsRef<str>]) -> Box<[RunLock]> {
             namespace: namespace.map(str::to_owned),
         })
     };
+
     (1..words.len())
         .filter(is_run)
         .filter_map(run_lock)

@@ -41,20 +41,24 @@ pub fn manifests(
         .iter()
         .filter(|lock| !lock.detected.is_empty() && !lock.sites.is_empty())
         .collect();
+
     let mut text = String::new();
     let mut names = BTreeMap::new();
+
     // Deduplicate containers and objects that use the same Lease, and singleton patterns of the same object.
     let mut leases: BTreeMap<_, Vec<&DetectedLock>> = BTreeMap::new();
     let mut singles = BTreeSet::new();
     for lock in detected {
         leases.entry(lease_of(lock)).or_default().push(lock);
     }
+
     for lock in detected {
         let key = lease_of(lock);
         let others = leases
             .get(&key)
             .filter(|_| key.1.is_some())
             .map_or(&[][..], Vec::as_slice);
+
         let is_duplicate = match &lock.form {
             LockMechanism::Single(_) => !singles.insert(&lock.object),
             _ => others
@@ -64,6 +68,7 @@ pub fn manifests(
         if is_duplicate {
             continue;
         }
+
         let is_same =
             |own: &&&UndeclaredLock<'_>| own.detected.iter().any(|own| std::ptr::eq(*own, lock));
         let sites = in_both
@@ -71,6 +76,7 @@ pub fn manifests(
             .find(is_same)
             .map_or(&[][..], |own| &own.sites);
         let (namespace, lease) = (key.0, key.1.or_else(|| lease_in_source(sites.first()?)));
+
         let preferred = match &lock.form {
             LockMechanism::Elsewhere { .. } => None,
             LockMechanism::Single(_) => workers.run_lock(&lock.object),
@@ -81,6 +87,7 @@ pub fn manifests(
             namespace,
             preferred.unwrap_or(&lock.object.name),
         );
+
         // Writing to a String cannot fail.
         let _ = write_lock(
             &mut text,
@@ -91,6 +98,7 @@ pub fn manifests(
             &other_candidates(lock, others),
             sites,
         );
+
         if let Some(workload) = workers.candidate(lock) {
             text.push_str(&scaffold_boundary::suggestion(
                 workload, namespace, &name, lease,
@@ -102,10 +110,12 @@ pub fn manifests(
             );
         }
     }
+
     for UndeclaredLock { sites, .. } in locks.iter().filter(|lock| lock.detected.is_empty()) {
         let name = unique_name(&mut names, &site_namespace.into(), &site_name(sites[0]));
         let _ = write_source_lock(&mut text, sites, &name, site_namespace);
     }
+
     text
 }
 
@@ -120,6 +130,7 @@ fn site_name(site: &LockSite) -> String {
     let label = fixed
         .filter(|fixed| fixed.contains(|c: char| c.is_ascii_alphabetic()))
         .or(site.function.as_deref());
+
     let words = label
         .unwrap_or_default()
         .split(|c: char| !c.is_ascii_alphanumeric())
@@ -131,6 +142,7 @@ fn site_name(site: &LockSite) -> String {
         .chars()
         .take(50)
         .collect();
+
     if name.is_empty() {
         "lock".to_owned()
     } else {
@@ -169,12 +181,14 @@ fn write_source_lock(
         site.place.line,
         site.library()
     );
+
     let head = LockHead::undecided(
         name,
         namespace,
         Some((SiteDeclaration::ANNOTATION, &references)),
     );
     write!(text, "---\n# {}\n{head}", printable(&note))?;
+
     writeln!(
         text,
         "  # If it is critical, {}.\n  coordinator:",
@@ -239,6 +253,7 @@ impl LockHead<'_> {
             quoted(self.name),
             quoted(self.namespace)
         )?;
+
         for (index, (key, value)) in self
             .annotation
             .into_iter()
@@ -252,6 +267,7 @@ impl LockHead<'_> {
                 quoted(value)
             )?;
         }
+
         match self.class {
             Some(class) => writeln!(f, "spec:\n  class: {class:?}")?,
             None => writeln!(
@@ -260,6 +276,7 @@ impl LockHead<'_> {
                  if they would only waste work.\n  class: \"\""
             )?,
         }
+
         match self.purpose {
             Some(purpose) => writeln!(f, "  purpose: {}", quoted(purpose)),
             None => writeln!(
@@ -328,10 +345,12 @@ fn unique_name(
             format!("{preferred}-{number}")
         }
     };
+
     let free = (first..=u32::MAX)
         .find(|number| !names.contains_key(&(namespace.clone(), numbered(*number))))
         .unwrap_or(first);
     let name = numbered(free);
+
     names.insert((namespace.clone(), preferred.to_owned()), free);
     names.entry((namespace.clone(), name.clone())).or_insert(1);
     name
@@ -364,8 +383,10 @@ fn write_lock(
     {
         write!(note, " of container {container}, {shown_by}")?;
     }
+
     let workload = format!("{}/{}/{}", object.namespace, object.kind, object.name);
     writeln!(text, "---\n# {}", printable(&note))?;
+
     for (other, elects) in others {
         let other = printable(&other.to_string());
         writeln!(
@@ -374,11 +395,13 @@ fn write_lock(
                  Lease, or list both below if they share the lock intentionally."
         )?;
     }
+
     let is_workload = !matches!(lock.form, LockMechanism::Lease { .. });
     let annotation = is_workload.then_some((Declarations::ANNOTATION, &*workload));
     let references = references(sites);
     let sources = (!sites.is_empty()).then_some((SiteDeclaration::ANNOTATION, &*references));
     LockHead::undecided(name, namespace, annotation).write(text, sources)?;
+
     match (lease, &lock.form) {
         (Some(lease), _) => text.write_str(&lease_coordinator(lease)),
         (None, LockMechanism::Single(single @ Single::ReadWriteOncePod)) => {
@@ -426,6 +449,7 @@ fn write_external_coordinator(text: &mut String, system: &str, token: TokenKind)
              (see the manual's page on keys). Other stores need a Lease."
         }
     };
+
     writeln!(text, "  # {advice}")?;
     writeln!(
         text,

@@ -70,6 +70,7 @@ impl Controller<'_> {
             lock,
             lease,
         } = *self;
+
         let controllers = catalog().controllers(images, lease);
         let has_effects = controllers
             .iter()
@@ -88,6 +89,7 @@ impl Controller<'_> {
         yaml.extend(rejoins.then(|| "  contract: AfterAcceptance".to_owned()));
         let listed: Vec<_> = std::iter::once(&name).chain(&external).collect();
         yaml.push(format!("  writeBoundaries: {}", json!(listed)));
+
         yaml.extend(boundary_head(
             &name,
             lock_namespace,
@@ -98,6 +100,7 @@ impl Controller<'_> {
             "  mode: Observe # Enforce, once fencedlock status reports it as safe".to_owned(),
         );
         yaml.extend(extra_fields.iter().map(|&line| line.to_owned()));
+
         yaml.push("  serviceAccount:".to_owned());
         yaml.push(format!("    name: {}", yaml_quoted(account)));
         yaml.extend(rejoins.then(|| "    reacquire: Allow".to_owned()));
@@ -109,12 +112,14 @@ impl Controller<'_> {
                 "    refuse: FormerOwners # the operator may depend on this controller".to_owned(),
             );
         }
+
         let mut exceptions = controllers
             .iter()
             .flat_map(|controller| controller.missing_exceptions(pod_namespace, account, &[]))
             .peekable();
         yaml.extend(exceptions.peek().map(|_| "    exceptions:".to_owned()));
         yaml.extend(exceptions.map(|exception| format!("    - {exception}")));
+
         if let Some(boundary) = &external {
             yaml.extend(boundary_head(
                 boundary,
@@ -124,6 +129,7 @@ impl Controller<'_> {
             ));
             yaml.push("  external: {receiver: systems outside the API server}".to_owned());
         }
+
         ControllerBoundaries {
             name,
             yaml,
@@ -150,6 +156,7 @@ pub(super) fn suggestion(
         lock: name,
         lease,
     };
+
     let [account, lock] = controller.enrolment();
     let mut comments = vec![
         "To fence all API writes of this controller, uncomment the marked lines below.".to_owned(),
@@ -162,8 +169,10 @@ pub(super) fn suggestion(
             "First give it its own ServiceAccount: other pods also use the default one.".to_owned(),
         );
     }
+
     let ControllerBoundaries { yaml, advice, .. } = controller.boundaries(&[]);
     comments.extend(advice);
+
     let lines = comments
         .iter()
         .map(|line| ("# ", line))
@@ -181,6 +190,7 @@ fn controller_advice(controller: &KnownController) -> Vec<String> {
             "That cannot be fenced: add spec.riskAcceptance to the External boundary.".to_owned(),
         );
     }
+
     lines.extend(
         controller
             .limits
@@ -189,5 +199,6 @@ fn controller_advice(controller: &KnownController) -> Vec<String> {
     );
     lines.extend(controller.describe_start());
     lines.extend(controller.notes.iter().cloned());
+
     lines
 }

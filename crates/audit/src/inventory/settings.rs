@@ -62,6 +62,7 @@ pub fn classify(name: &str) -> Option<(SettingKind, bool)> {
     if let Some((before, after)) = stem {
         return Some((classify_election_setting(before, after), true));
     }
+
     let kind = match name.as_str() {
         "electionid" | "election" | "electionname" => return Some((SettingKind::Name, true)),
         "electleader" | "enableelection" => return Some((SettingKind::Enable, true)),
@@ -83,6 +84,7 @@ fn classify_election_setting(before: &str, after: &str) -> SettingKind {
     let is_negated = ["disable", "no", "skip", "without"]
         .iter()
         .any(|word| before.ends_with(word));
+
     // "leaderElection.leaderElect" and "leaderElectionConfig.enabled" of a configuration file arrive as one
     // word.
     let after = after.strip_prefix("leaderelect").unwrap_or(after);
@@ -91,6 +93,7 @@ fn classify_election_setting(before: &str, after: &str) -> SettingKind {
     } else {
         after.strip_prefix("config").unwrap_or(after)
     };
+
     if before.ends_with("config") {
         // "CONFIG_LEADERELECTION_NAME" names a ConfigMap of Knative's framework.
         return if after == "name" {
@@ -99,6 +102,7 @@ fn classify_election_setting(before: &str, after: &str) -> SettingKind {
             SettingKind::Other
         };
     }
+
     match after {
         "" | "enabled" | "enable" | "isenabled" | "active" if is_negated => SettingKind::Disable,
         "" | "enabled" | "enable" | "isenabled" | "active" => SettingKind::Enable,
@@ -149,6 +153,7 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
             }
         })
         .collect();
+
     let mut settings = Vec::new();
     for (index, word) in words.iter().enumerate() {
         let Some(rest) = word.strip_prefix('-') else {
@@ -167,6 +172,7 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
             }));
             continue;
         };
+
         let rest = rest.trim_start_matches('-');
         let (name, inline_value) = rest
             .split_once('=')
@@ -174,6 +180,7 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
         let Some((kind, certain)) = classify(name) else {
             continue;
         };
+
         let value = match (inline_value, kind) {
             (Some(value), _) => value,
             // Go's boolean flags take no separate value: "--leader-elect false" enables the election.
@@ -185,6 +192,7 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
                 .unwrap_or_default(),
         };
         let value = value.trim_matches(['"', '\'']);
+
         // "$(POD_NAME)" is expanded at run time.
         let variable = value
             .strip_prefix('$')
@@ -194,6 +202,7 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
                     .all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c))
             })
             .map(|name| (String::new(), name.to_owned()));
+
         let value = (!value.contains('$')).then(|| value.to_owned());
         let source = format!(
             "flag -{}{name}",
@@ -207,6 +216,7 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
             certain,
         });
     }
+
     settings
 }
 
@@ -231,7 +241,9 @@ pub(super) fn from_entry(
             )
         })
     };
+
     let (kind, certain) = classify(name).or_else(|| nested().map(|(kind, _)| (kind, false)))?;
+
     let millis = ["_ms", "-ms", "Ms", "MS", "millis", "Millis"]
         .iter()
         .any(|unit| name.ends_with(unit));
@@ -242,6 +254,7 @@ pub(super) fn from_entry(
             value.to_owned()
         }
     });
+
     Some(ElectionSetting {
         kind,
         value,
@@ -266,11 +279,13 @@ pub fn parse_duration(value: &str) -> Option<Duration> {
     if let Ok(seconds) = rest.parse::<f64>() {
         return Duration::try_from_secs_f64(seconds).ok();
     }
+
     let mut total = Duration::ZERO;
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
         let number: f64 = rest[..digits].parse().ok()?;
         rest = &rest[digits..];
+
         let (unit, factor) = [
             ("ms", 0.001),
             ("us", 0.000_001),
@@ -281,9 +296,11 @@ pub fn parse_duration(value: &str) -> Option<Duration> {
         ]
         .into_iter()
         .find(|(unit, _)| rest.starts_with(unit))?;
+
         rest = &rest[unit.len()..];
         total = total.checked_add(Duration::try_from_secs_f64(number * factor).ok()?)?;
     }
+
     (total > Duration::ZERO).then_some(total)
 }
 

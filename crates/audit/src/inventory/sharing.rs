@@ -38,6 +38,7 @@ impl<'a> LeaseCandidate<'a> {
         else {
             return None;
         };
+
         Some(Self {
             namespace,
             lease,
@@ -76,6 +77,7 @@ pub(super) fn findings(
     all.dedup_by(|other, first| {
         other.lease() == first.lease() && other.detected.object == first.detected.object
     });
+
     let mut findings = Vec::new();
     for candidates in all
         .chunk_by(|a, b| a.lease() == b.lease())
@@ -91,6 +93,7 @@ pub(super) fn findings(
         else {
             continue;
         };
+
         let longest = candidates.iter().max_by_key(|candidate| candidate.times);
         for candidate in candidates {
             let LeaseCandidate {
@@ -100,6 +103,7 @@ pub(super) fn findings(
                 detected,
                 times,
             } = candidate;
+
             let shares = (detected.object != first.detected.object && !is_named(&candidate)).then(|| {
                 let elects = detected.form.elects();
                 let does = if first.detected.form.may_be_off() { "may" } else { "does" };
@@ -113,6 +117,7 @@ pub(super) fn findings(
                 );
                 rule::WORKLOADS_SHARE_LEASE.finds(*container, message)
             });
+
             let early_takeover = longest.and_then(|other| {
                 timing::check_shared_lease(
                     container,
@@ -122,6 +127,7 @@ pub(super) fn findings(
                     other.times,
                 )
             });
+
             findings.extend(
                 shares
                     .into_iter()
@@ -130,5 +136,6 @@ pub(super) fn findings(
             );
         }
     }
+
     findings
 }

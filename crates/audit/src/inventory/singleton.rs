@@ -69,6 +69,7 @@ impl Single {
                  systems",
             ),
         };
+
         format!(
             "{pattern}. This is an implicit lock that Kubernetes does not fence: {gap}. If concurrent \
              instances would corrupt data, use a Lease and declare it (--scaffold generates the manifest)"
@@ -98,11 +99,13 @@ pub(super) fn detect(value: &Value, kind: &str) -> Vec<Single> {
         "PersistentVolumeClaim" if has_mode(value) => Some(Single::ReadWriteOncePod),
         _ => None,
     };
+
     let has_template = spec["volumeClaimTemplates"]
         .as_array()
         .into_iter()
         .flatten()
         .any(has_mode);
+
     own.into_iter()
         .chain(has_template.then_some(Single::ReadWriteOncePod))
         .collect()

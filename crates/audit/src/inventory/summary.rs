@@ -28,6 +28,7 @@ pub(super) fn summarize(
     rbac: &ManifestRbac,
 ) -> Option<WorkloadSummary> {
     let workload = workloads.iter().find(|workload| workload.id == *id)?;
+
     let account = (id.namespace.clone(), workload.service_account.clone());
     let mut summary = WorkloadSummary {
         service_account: workload.service_account.to_string(),
@@ -39,6 +40,7 @@ pub(super) fn summarize(
         run_locks: workload.run_locks().cloned().collect(),
         ..WorkloadSummary::default()
     };
+
     let locks = elections::detect(workload, configs, &rbac.resolve());
     for lock in locks
         .elections
@@ -56,5 +58,6 @@ pub(super) fn summarize(
             LockMechanism::Lease { .. } | LockMechanism::Single(_) => {}
         }
     }
+
     Some(summary)
 }

@@ -44,14 +44,17 @@ pub(crate) fn check(
             found.source.as_str(),
         ))
     };
+
     let lease = set(SettingKind::LeaseDuration);
     let renew = set(SettingKind::RenewDeadline);
     let retry = set(SettingKind::RetryPeriod);
     let is_set = lease.or(renew).or(retry).is_some();
+
     // Without other election durations, a request timeout may be unrelated to the election.
     let request = set(SettingKind::RequestTimeout)
         .filter(|_| is_set)
         .map_or(Duration::ZERO, |(value, _)| value);
+
     let value = |set: Option<(Duration, &str)>, default| {
         set.map_or_else(|| Duration::from_secs(default), |(value, _)| value)
     };
@@ -62,6 +65,7 @@ pub(crate) fn check(
         lease_duration: Duration::from_secs(value(lease, default_lease).as_secs()),
         step_down_after: renew.saturating_add(request).saturating_add(retry),
     };
+
     let mut findings = Vec::new();
     if times.step_down_after >= times.lease_duration {
         let timeout = if request.is_zero() {
@@ -84,6 +88,7 @@ pub(crate) fn check(
             seconds(times.step_down_after),
             seconds(times.lease_duration),
         );
+
         // Another project chose the defaults.
         let severity = if is_set {
             Severity::Warning
@@ -96,6 +101,7 @@ pub(crate) fn check(
                 .at_most(severity),
         );
     }
+
     if let Some((lease_duration, source)) =
         lease.filter(|(lease_duration, _)| *lease_duration >= LONG_LEASE_THRESHOLD)
     {
@@ -106,6 +112,7 @@ pub(crate) fn check(
         );
         findings.push(rule::LONG_LEASE.finds(container, message));
     }
+
     (times, findings)
 }
 

@@ -40,6 +40,7 @@ impl WorkloadTraits {
 pub(super) fn database_of(pod: &Value, is_long_running: bool) -> Option<GuardedDatabase> {
     const POSTGRES: &[&str] = &["postgres", "pghost", "psql"];
     const MYSQL: &[&str] = &["mysql", "mariadb"];
+
     let has = |text: &str, words: &[&str]| words.iter().any(|word| text.contains(word));
     let mut settings = String::new();
     for container in pod["containers"].as_array()? {
@@ -51,6 +52,7 @@ pub(super) fn database_of(pod: &Value, is_long_running: bool) -> Option<GuardedD
             ["env", "envFrom", "command", "args"].map(|field| container[field].to_string()),
         );
     }
+
     settings.make_ascii_lowercase();
     match (has(&settings, POSTGRES), has(&settings, MYSQL)) {
         (true, true) => Some(GuardedDatabase::Either),

@@ -70,6 +70,7 @@ impl<'a> UndeclaredLock<'a> {
                 .transitions
                 .or_else(|| transitions.get(&lock.object).copied());
         }
+
         let mut in_source: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for site in sites.iter().filter(|site| site.declared_by.is_none()) {
             in_source
@@ -77,6 +78,7 @@ impl<'a> UndeclaredLock<'a> {
                 .or_default()
                 .push(site);
         }
+
         let mut locks: Vec<_> = in_manifests.into_values().collect();
         let mut unmatched = Vec::new();
         for ((store, _), sites) in &in_source {
@@ -99,6 +101,7 @@ impl<'a> UndeclaredLock<'a> {
             }
         }
         locks.append(&mut unmatched);
+
         locks.sort_by_cached_key(|lock| {
             (
                 !lock.has_fault(),
@@ -107,6 +110,7 @@ impl<'a> UndeclaredLock<'a> {
                 lock.places().next().cloned(),
             )
         });
+
         locks
     }
 
@@ -133,6 +137,7 @@ impl<'a> UndeclaredLock<'a> {
                 .map(|site| site.api.library.to_string())
                 .unwrap_or_default();
         };
+
         let patterns = || {
             self.detected
                 .iter()
@@ -142,6 +147,7 @@ impl<'a> UndeclaredLock<'a> {
         let kind = identity(first)
             .0
             .map_or_else(|| Vec::from_iter(patterns()).join(", "), str::to_owned);
+
         if is_release(&first.object.kind) {
             format!("{kind} (inferred)")
         } else {
@@ -179,6 +185,7 @@ impl<'a> UndeclaredLock<'a> {
             Fenceable::Unknown | Fenceable::MayElect => 2,
             Fenceable::NotNeeded => 3,
         };
+
         self.sites
             .iter()
             .map(|site| site.fenceable())
@@ -237,11 +244,13 @@ fn same_lock(
             identity(lock).0 == Some(&site.api.store) && !is_release(&lock.object.kind)
         })
         .collect();
+
     let name = site.name.as_deref().filter(|name| !name.starts_with('{'));
     let mut same: Vec<_> = own
         .iter()
         .filter(|(_, lock)| name.is_some() && identity(lock).2 == name)
         .collect();
+
     let is_one_workload = own
         .windows(2)
         .all(|pair| pair[0].1.place == pair[1].1.place);
@@ -251,5 +260,6 @@ fn same_lock(
                 .filter(|(_, lock)| name.is_none() || identity(lock).2.is_none()),
         );
     }
+
     same.into_iter().map(|(index, _)| *index).collect()
 }

@@ -31,10 +31,12 @@ pub(super) fn concurrent_writer_findings(
     let Some(overlap) = workload.concurrency.overlap_reason() else {
         return Vec::new();
     };
+
     let shared =
         workload.claims.written.iter().filter(|claim| {
             claims.contains(&(workload.id.namespace.to_string(), (*claim).clone()))
         });
+
     let finding = |claim: &String| {
         let message = format!(
             "the workload writes to PersistentVolumeClaim {claim:?}, and {overlap}. ReadWriteOnce admits \
@@ -43,5 +45,6 @@ pub(super) fn concurrent_writer_findings(
         );
         rule::RUNS_MORE_THAN_ONCE.finds(format!("volume {claim}"), message)
     };
+
     shared.map(finding).collect()
 }

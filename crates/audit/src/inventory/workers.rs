@@ -55,9 +55,11 @@ impl<'a> WorkerAccounts<'a> {
             candidates: BTreeMap::new(),
             usage: BTreeMap::new(),
         };
+
         for (lease, account) in rbac.named_lease_holders() {
             workers.by_lease.entry(lease).or_default().insert(account);
         }
+
         let lease_permissions = rbac.resolve();
         for workload in workloads
             .iter()
@@ -66,6 +68,7 @@ impl<'a> WorkerAccounts<'a> {
             let id = &workload.id;
             let account = account_of(workload);
             let usage = workers.usage.entry(account.clone()).or_default();
+
             // A custom resource without a pod template does not show its account.
             let is_listed = !workload.is_owned && !workload.images.is_empty();
             let listed = is_listed.then(|| format!("{} {}", id.kind, id.name));
@@ -77,6 +80,7 @@ impl<'a> WorkerAccounts<'a> {
             }
             usage.workloads.extend(listed);
             usage.images.extend_from_slice(&workload.images);
+
             let elections = elections::detect(workload, configs, &lease_permissions).elections;
             let has_several = elections.len() > 1;
             for election in elections {
@@ -106,11 +110,13 @@ impl<'a> WorkerAccounts<'a> {
                     usage.elections.insert(format!("container {container}"));
                 }
             }
+
             workers.by_workload.insert(
                 (&id.namespace, id.kind.to_ascii_lowercase(), &id.name),
                 workload,
             );
         }
+
         workers
     }
 
@@ -172,6 +178,7 @@ impl<'a> WorkerAccounts<'a> {
     ) -> BTreeSet<AccountKey> {
         let electing =
             lease.and_then(|lease| self.by_lease.get(&(namespace.clone(), lease.to_owned())));
+
         let references = workloads
             .into_iter()
             .flat_map(|list| list.split(','))
@@ -179,6 +186,7 @@ impl<'a> WorkerAccounts<'a> {
         let annotated = references.filter_map(|(other, kind, name)| {
             self.workload(other.unwrap_or(namespace), kind, name)
         });
+
         electing
             .into_iter()
             .flatten()
@@ -199,6 +207,7 @@ impl<'a> WorkerAccounts<'a> {
             .iter()
             .flat_map(|account| self.rbac.write_rules(account))
             .collect();
+
         (!rules.is_empty()).then(|| Permissions {
             scope: "Kubernetes API (RBAC in the manifests)".to_owned(),
             writers: accounts

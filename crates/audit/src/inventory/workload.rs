@@ -149,6 +149,7 @@ pub(crate) fn parse(
         api_version.split_once('/').map_or("", |(group, _)| group),
         id.kind
     );
+
     let is_claim = kind == "/PersistentVolumeClaim";
     let is_known = catalog().signs.has_kind(&kind);
     let relation = relation::parse(value, &kind).map(Box::new);
@@ -160,6 +161,7 @@ pub(crate) fn parse(
     {
         return None;
     }
+
     let (template, is_long_running) = template.unwrap_or(("", false));
     let pods = value.pointer(template).filter(|_| !template.is_empty());
     let list = |field: &str| {
@@ -168,17 +170,20 @@ pub(crate) fn parse(
             .into_iter()
             .flatten()
     };
+
     let configs = list("volumes")
         .filter_map(|volume| Some((volume.get("name")?.as_str()?, volume)))
         .flat_map(configs_of)
         .collect::<Vec<_>>();
     let claims = list("volumes").filter_map(|volume| volume.get("persistentVolumeClaim"));
     let claims = claims.filter(|claim| claim.get("readOnly") != Some(&Value::Bool(true)));
+
     let account = ["serviceAccountName", "serviceAccount"]
         .iter()
         .find_map(|field| pods?.get(*field)?.as_str());
     let service_account: Arc<str> = account.unwrap_or("default").into();
     let (suppressions, suppression_errors) = suppress::read(annotations(value));
+
     let pod = PodContext {
         spec: pods.unwrap_or(&Value::Null),
         volumes: &configs,
@@ -196,6 +201,7 @@ pub(crate) fn parse(
     }
     // Saves memory across thousands of workloads: most have one container, but a `Vec` allocates room for four.
     containers.shrink_to_fit();
+
     let singletons = singleton::detect(value, &id.kind);
     let is_read_write_once = is_claim && singleton::access_modes(value).eq(["ReadWriteOnce"]);
     let may_be_known = containers
@@ -204,10 +210,12 @@ pub(crate) fn parse(
     let pod_labels = value
         .pointer("/spec/template/metadata/labels")
         .filter(|_| may_be_known);
+
     let is_relevant = !containers.is_empty()
         || !singletons.is_empty()
         || is_read_write_once
         || relation.is_some();
+
     is_relevant.then(|| Workload {
         id: id.clone(),
         place: place.clone(),

@@ -44,6 +44,7 @@ pub fn load(
         },
         |(file, all)| documents.extend(all.into_iter().map(|parsed| (file.clone(), parsed))),
     )?;
+
     let mut boundaries = Vec::new();
     for (file, parsed) in documents {
         let invalid = |line, message| ManifestError::InvalidDocument {
@@ -51,6 +52,7 @@ pub fn load(
             line,
             message,
         };
+
         match parsed {
             Parsed::Object(line, object) if is_selected(&object, name) => {
                 boundaries.push(
@@ -69,6 +71,7 @@ pub fn load(
             }
         }
     }
+
     Ok(boundaries)
 }
 
@@ -89,10 +92,12 @@ fn validate(object: Value, default_namespace: &str) -> Result<NamedSpec, String>
         .as_str()
         .unwrap_or(default_namespace)
         .to_owned();
+
     let invalid = |error: &dyn std::fmt::Display| format!("WriteBoundary {name:?}: {error}");
     if let Some(error) = schema::check("WriteBoundary", &object).first() {
         return Err(invalid(error));
     }
+
     // A line break in a name could inject a line into the generated SQL.
     if [&name, &namespace]
         .into_iter()
@@ -102,6 +107,7 @@ fn validate(object: Value, default_namespace: &str) -> Result<NamedSpec, String>
             &"metadata: the name and namespace must not contain control characters",
         ));
     }
+
     let boundary: Extended<WriteBoundary> =
         serde_json::from_value(object).map_err(|error| invalid(&error))?;
     Ok((

@@ -21,6 +21,7 @@ impl IgnoreFiles {
         let Some(root) = repository_root(directory) else {
             return files;
         };
+
         files.push(root, ".git/info/exclude");
         let parents: Vec<_> = directory
             .ancestors()
@@ -30,6 +31,7 @@ impl IgnoreFiles {
         for parent in parents.into_iter().rev() {
             files.push(parent, ".gitignore");
         }
+
         files
     }
 

@@ -38,6 +38,7 @@ impl JsonScanner {
             self.position = text.len();
             return;
         }
+
         while let Some(rest) = text.get(self.position..).filter(|rest| !rest.is_empty()) {
             if self.in_string {
                 let Some(next) = memchr::memchr2(b'"', b'\\', rest) else {
@@ -50,6 +51,7 @@ impl JsonScanner {
                 self.position += next + if self.in_string { 2 } else { 1 };
                 continue;
             }
+
             match rest[0] {
                 b'"' => (self.in_string, self.string.0) = (true, self.position + 1),
                 bracket @ (b'{' | b'[') => {
@@ -85,6 +87,7 @@ impl JsonScanner {
                 }
                 _ => {}
             }
+
             self.position += 1;
         }
     }
@@ -98,13 +101,16 @@ impl JsonScanner {
         if self.needs_kind && !self.has_kind {
             return None;
         }
+
         let rest = [&text[self.document_start..items], &text[comma + 1..]].concat();
         let removed = text.len() - rest.len();
         let mut part = std::mem::replace(text, rest);
         part.truncate(comma);
+
         let lines = |text: &[u8]| memchr::memchr_iter(b'\n', text).count();
         let line_offset = lines(&part[..self.document_start]) + lines(&part[items..]);
         part.extend_from_slice(b"]}");
+
         let moved = |position: usize| position.saturating_sub(removed);
         self.string = (moved(self.string.0), moved(self.string.1));
         (self.position, self.items, self.document_start, self.comma) = (
@@ -113,6 +119,7 @@ impl JsonScanner {
             0,
             None,
         );
+
         Some((part, u32::try_from(line_offset).unwrap_or(u32::MAX)))
     }
 }

@@ -68,6 +68,7 @@ pub fn parse(bytes: &[u8], start: u32) -> Vec<Parsed> {
             )];
         }
     };
+
     let is_content = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('#');
     let Some(first) = text
         .lines()
@@ -76,6 +77,7 @@ pub fn parse(bytes: &[u8], start: u32) -> Vec<Parsed> {
         return Vec::new();
     };
     let line = start.saturating_add(u32::try_from(first).unwrap_or(u32::MAX));
+
     if text.trim_start().starts_with(['{', '[']) {
         if text.len() > NODES && count_json_nodes(bytes) > NODES {
             return vec![Parsed::Problem(
@@ -87,6 +89,7 @@ pub fn parse(bytes: &[u8], start: u32) -> Vec<Parsed> {
             return parsed;
         }
     }
+
     let parsed = parse_yaml(text, start, line);
     if matches!(
         parsed.as_slice(),
@@ -95,6 +98,7 @@ pub fn parse(bytes: &[u8], start: u32) -> Vec<Parsed> {
     {
         return parse_yaml(&untagged, start, line);
     }
+
     parsed
 }
 
@@ -128,6 +132,7 @@ fn parse_json(text: &str, start: u32) -> Option<Vec<Parsed>> {
         counted = at;
         line
     };
+
     let mut parsed = Vec::new();
     for raw in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
         let raw = raw.ok()?;
@@ -137,6 +142,7 @@ fn parse_json(text: &str, start: u32) -> Option<Vec<Parsed>> {
                 ParseProblem::Duplicate(message),
             ));
         }
+
         if let Ok(list) = serde_json::from_str::<RawItems<'_>>(raw.get())
             && let kind = serde_json::from_str(raw.get()).ok()?
             && is_list(&kind)
@@ -151,11 +157,13 @@ fn parse_json(text: &str, start: u32) -> Option<Vec<Parsed>> {
             }
             continue;
         }
+
         parsed.push(Parsed::Object(
             line_of(raw.get()),
             serde_json::from_str(raw.get()).ok()?,
         ));
     }
+
     Some(parsed)
 }
 
@@ -265,6 +273,7 @@ fn push_item(list: &ListType, line: u32, mut item: Value, parsed: &mut Vec<Parse
             .entry("apiVersion")
             .or_insert_with(|| version.as_str().into());
     }
+
     let inner = ListType::from_value(&item);
     if let (true, Some(Value::Array(items))) = (
         inner.kind.is_some() && is_list(&inner),
@@ -303,6 +312,7 @@ fn parse_yaml(text: &str, start: u32, line: u32) -> Vec<Parsed> {
             if let Some(message) = exceeded_limit(&error) {
                 return vec![Parsed::Problem(at, ParseProblem::OverLimit(message))];
             }
+
             let retry = is_duplicate.then(|| {
                 serde_saphyr::from_str_with_options::<Value>(
                     text,
@@ -319,6 +329,7 @@ fn parse_yaml(text: &str, start: u32, line: u32) -> Vec<Parsed> {
             value
         }
     };
+
     let kind = ListType::from_value(&value);
     if is_list(&kind) && value.get("items").is_some_and(Value::is_array) {
         // Parse again to get the items' line numbers. Lists are rare, so the cost is acceptable.
@@ -338,6 +349,7 @@ fn parse_yaml(text: &str, start: u32, line: u32) -> Vec<Parsed> {
             return parsed;
         }
     }
+
     parsed.push(Parsed::Object(line, value));
     parsed
 }
@@ -394,18 +406,21 @@ fn describe_error(error: &serde_saphyr::Error, start: u32, line: u32) -> (u32, S
                 .unwrap_or(1)
                 .saturating_sub(1)
     });
+
     let message = error.to_string();
     let message = message.lines().next().unwrap_or_default();
     // Drop the parser's line number, which is relative to the document instead of the file.
     let message = message
         .rsplit_once(" at line ")
         .map_or(message, |(what, _)| what);
+
     if let serde_saphyr::Error::DuplicateMappingKey { key, .. } = error {
         let key = key
             .as_ref()
             .map_or_else(String::new, |key| format!(" {:?}", shorten(key, 64)));
         return (at, format!("duplicate key{key}"), true);
     }
+
     (at, message.to_owned(), false)
 }
 

@@ -102,6 +102,7 @@ pub(super) fn run<T: Send>(
     let (result_sender, results) = sync_channel::<(u64, Vec<T>)>(cores);
     // Only the workers keep the receiver. If they all panic, the channel closes and unblocks the producer.
     let receiver = Arc::new(Mutex::new(receiver));
+
     thread::scope(|scope| {
         let producer = scope.spawn(move || {
             let mut sender = ChunkSender {
@@ -115,6 +116,7 @@ pub(super) fn run<T: Send>(
             sender.flush();
             outcome
         });
+
         let mut workers = Vec::new();
         for _ in 0..cores {
             let result_sender = result_sender.clone();
@@ -138,7 +140,9 @@ pub(super) fn run<T: Send>(
                 }
             }));
         }
+
         drop((result_sender, receiver));
+
         let mut next = 0;
         let mut out_of_order = BTreeMap::new();
         for (number, batch) in results {
@@ -148,6 +152,7 @@ pub(super) fn run<T: Send>(
                 next += 1;
             }
         }
+
         let panics = workers
             .into_iter()
             .filter_map(|worker| worker.join().err())

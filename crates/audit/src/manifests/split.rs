@@ -56,6 +56,7 @@ pub(super) fn split(
         path: file.to_string(),
         source,
     };
+
     let mut splitter = Splitter {
         file,
         origin,
@@ -69,6 +70,7 @@ pub(super) fn split(
         json: JsonScanner::default(),
         is_oversized: false,
     };
+
     let mut byte_order_mark = Vec::new();
     input
         .by_ref()
@@ -83,12 +85,14 @@ pub(super) fn split(
                 .map_err(failed);
         }
     };
+
     // UTF-16, as PowerShell writes it.
     let mut wide = Vec::new();
     input
         .take(limits::DOCUMENT_BYTES as u64 + 1)
         .read_to_end(&mut wide)
         .map_err(failed)?;
+
     if wide.len() > limits::DOCUMENT_BYTES {
         let head = wide
             .into_iter()
@@ -99,6 +103,7 @@ pub(super) fn split(
         splitter.send_chunk(ChunkContent::TooLarge(head, message));
         return Ok(());
     }
+
     let units: Vec<u16> = wide
         .as_chunks()
         .0
@@ -111,6 +116,7 @@ pub(super) fn split(
 fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result<()> {
     let mut part = Vec::new();
     let mut begins = true;
+
     loop {
         part.clear();
         if input
@@ -122,6 +128,7 @@ fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result
             splitter.end_document(0);
             return Ok(());
         }
+
         let is_first = splitter.line == 1 && begins;
         let bytes = if is_first {
             part.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&part)
@@ -129,11 +136,13 @@ fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result
             &part
         };
         let ends = part.ends_with(b"\n");
+
         if begins {
             splitter.begin_line(bytes);
         } else {
             splitter.text.extend_from_slice(bytes);
         }
+
         splitter.split_or_discard();
         if ends {
             splitter.end_line();
@@ -214,11 +223,13 @@ impl Splitter<'_> {
             self.send_chunk(content);
             self.is_oversized = true;
         }
+
         if self.is_oversized {
             self.text.clear();
             self.head.clear();
             return;
         }
+
         self.json.scan(&self.text);
         if self.text.len() >= LIST_SPLIT_BYTES
             && let Some((part, line_offset)) = self.json.split_off(&mut self.text)
@@ -233,19 +244,23 @@ impl Splitter<'_> {
         if line.starts_with(b"kind:") || line.starts_with(b"apiVersion:") {
             self.head.extend_from_slice(line);
         }
+
         if trimmed == b"items:" {
             (self.is_list, self.items) = (true, None);
             return;
         }
+
         let indent = line.iter().take_while(|byte| **byte == b' ').count();
         let begins = self.is_list && line[indent..].starts_with(b"- ");
         if self.is_list && self.items.is_none() && begins {
             self.items = Some(indent);
         }
+
         if self.text.len() >= LIST_SPLIT_BYTES && begins && self.items == Some(indent) {
             let items = self.items;
             let head = std::mem::take(&mut self.head);
             self.end_document(0);
+
             // Adjust the start line for the prepended header, which is not in the file.
             let header_lines = count_lines(&head).saturating_add(1);
             (self.start, self.items, self.is_list) =

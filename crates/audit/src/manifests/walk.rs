@@ -126,6 +126,7 @@ fn walk_paths(
         skipped: BTreeSet::new(),
         sender,
     };
+
     for path in paths {
         let before = walk.sender.sent();
         if path == "-" {
@@ -134,6 +135,7 @@ fn walk_paths(
                 .require_chunks_since(before, ManifestError::EmptyStdin)?;
             continue;
         }
+
         let path = Path::new(path);
         let is_directory = fs::metadata(path)
             .map_err(|error| failed(path, error))?
@@ -164,6 +166,7 @@ fn walk_paths(
             )?;
         }
     }
+
     // Follow symlinks late, so that an exclusion under a link's path does not hide files in its target
     // directory. Hidden directories come last, so that one that is also named or linked is not hidden.
     while let Some(directory) = walk.links.pop_front().or_else(|| walk.hidden.pop_front()) {
@@ -176,6 +179,7 @@ fn walk_paths(
                     .starts_with(root.canonicalize().ok()?),
             )
         };
+
         match walk.read_directory(directory) {
             // A root is not empty if it links to an outside directory that was already read through another
             // path.
@@ -191,6 +195,7 @@ fn walk_paths(
             Err(error) => return Err(error),
         }
     }
+
     match walk.empty.first() {
         Some(path) => Err(ManifestError::EmptyDirectory(path.display().to_string())),
         None => Ok(()),
@@ -228,6 +233,7 @@ fn read_file(
         Ok(metadata) => File::open(path).map(|opened| (opened, metadata.len())),
         Err(error) => Err(error),
     };
+
     let content = match opened {
         Ok((opened, size)) if size <= limits::FILE_BYTES => {
             return split(
@@ -248,6 +254,7 @@ fn read_file(
         Err(error) if origin.is_explicit => return Err(failed(path, error)),
         Err(error) => ChunkContent::Unreadable(error.to_string()),
     };
+
     sender.send(Chunk {
         file: name,
         line: 1,
@@ -305,18 +312,21 @@ impl<'a> Walk<'a> {
             foreign,
             origin,
         } = directory;
+
         let exclude = self.selection.exclude;
         let failed = |error: io::Error| failed(&path, error);
         let canonical = path.canonicalize().map_err(failed)?;
         if !self.visited.insert(canonical.clone()) {
             return Ok(false);
         }
+
         let mut entries: Vec<_> = fs::read_dir(&path)
             .map_err(failed)?
             .collect::<Result<_, _>>()
             .map_err(failed)?;
         entries.sort_by_cached_key(fs::DirEntry::file_name);
         ignore_files.push(&canonical, ".gitignore");
+
         let has = |name: &str| entries.iter().any(|entry| entry.file_name() == name);
         let is_chart = has("Chart.yaml");
         if is_chart && !exclude.matches(&path.join("Chart.yaml")) {
@@ -326,6 +336,7 @@ impl<'a> Walk<'a> {
                 origin,
             );
         }
+
         if let Some(file) = KUSTOMIZATION_FILES
             .into_iter()
             .find(|name| has(name))
@@ -337,11 +348,13 @@ impl<'a> Walk<'a> {
                 self.send(&file, ChunkContent::Kustomization(file.clone()), origin);
             }
         }
+
         for entry in entries {
             let child = entry.path();
             if exclude.matches(&child) {
                 continue;
             }
+
             let file_name = entry.file_name();
             let kind = entry.file_type().map_err(failed)?;
             // A dangling symlink is treated as a file, and reported as unreadable if it is named like a
@@ -352,6 +365,7 @@ impl<'a> Walk<'a> {
                     && !kind.is_symlink()
                     && !ignore_files.ignores(&canonical.join(&file_name), is_directory)
             };
+
             if is_directory {
                 // A chart's templates are not manifests. Its subcharts are detected by their own Chart.yaml.
                 if !(exclude.matches_directory(&child) || is_chart && file_name == "templates") {
@@ -396,6 +410,7 @@ impl<'a> Walk<'a> {
                 }
             }
         }
+
         Ok(true)
     }
 
@@ -410,12 +425,14 @@ impl<'a> Walk<'a> {
         let (Some(name), Ok(below)) = (file.file_name(), file.strip_prefix(root)) else {
             return;
         };
+
         if file
             .ancestors()
             .any(|directory| self.skipped.contains(directory))
         {
             return;
         }
+
         let hides =
             |directory: &&Path| !(self.selection.other_files)(&directory.join(name), origin);
         let by_name = below
@@ -424,11 +441,13 @@ impl<'a> Walk<'a> {
             .take_while(hides)
             .last()
             .map(|directory| root.join(directory));
+
         let (directory, cause) = match (foreign, by_name) {
             (Some(foreign), _) => (foreign.to_owned(), "a symbolic link or ignored by Git"),
             (None, Some(directory)) => (directory, "named like tests or other projects' code"),
             (None, None) => return,
         };
+
         let reason = format!(
             "{cause}, so its source code was not searched: audit it separately, or exclude it"
         );
@@ -466,6 +485,7 @@ impl<'a> Walk<'a> {
                 );
             }
         }
+
         Ok(())
     }
 }
@@ -509,6 +529,7 @@ fn patches_of(folder: &Path, file: &Path) -> Vec<PathBuf> {
     let Some(value) = read.ok().and_then(|_| parse_value(&text)) else {
         return Vec::new();
     };
+
     let list = |field: &str| {
         value
             .get(field)
@@ -516,10 +537,12 @@ fn patches_of(folder: &Path, file: &Path) -> Vec<PathBuf> {
             .into_iter()
             .flatten()
     };
+
     let plain = list("patchesStrategicMerge").filter_map(Value::as_str);
     let by_path = list("patches")
         .chain(list("patchesJson6902"))
         .filter_map(|patch| patch.get("path")?.as_str());
+
     plain
         .chain(by_path)
         .filter_map(|path| folder.join(path).canonicalize().ok())

@@ -27,6 +27,7 @@ pub(super) fn proof_summary(boundary: &EvaluatedBoundary, now: Timestamp) -> Str
         Some((_, BoundaryVerdict::Violated, _)) => "violated",
         Some((_, BoundaryVerdict::Unproven, _)) => "unproven",
     };
+
     boundary.proven_at.map_or_else(
         || label.to_owned(),
         |at| format!("{label}, last proof {} ago", age(at, now)),
@@ -53,6 +54,7 @@ fn panel(
     let Some((type_, ..)) = boundary.judged else {
         return html! { p { "Write boundary " b { (isolated(name)) } " does not exist, or refers to another lock" } };
     };
+
     let keys = coverages.keys(namespace, name);
     html! {
         p {

@@ -25,6 +25,7 @@ pub(super) fn render(locks: &[LockView<'_>], mode: PageMode) -> Markup {
             .entry(view.lock.judged.verdict)
             .or_default() += 1;
     }
+
     html! {
         nav.counts aria-label="Locks by verdict" {
             @for (protection, verdicts) in &counts { (tile(*protection, verdicts, mode)) " " }
@@ -41,6 +42,7 @@ fn tile(protection: Protection, verdicts: &BTreeMap<Verdict, usize>, mode: PageM
     .to_query();
     // A file's script filters without loading the page again.
     let separator = if mode == PageMode::File { "#" } else { "?" };
+
     html! {
         a id={ "count:" (protection.key()) } href={ (separator) (query) }
             class={ (protection.key()) @if total == 0 { " zero" } } {

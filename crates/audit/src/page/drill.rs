@@ -35,6 +35,7 @@ pub fn write_with(out: &mut impl io::Write, report: &DrillReport, data: &Markup)
         || "no verdict yet".to_owned(),
         |verdict| format!("{verdict:?}"),
     );
+
     let header = html! {
         h1 class=[(!report.passed).then_some("bad")] {
             (symbol) " " (conclusion) ": " (isolated(&lock.namespace)) "/" (isolated(&lock.name))
@@ -45,6 +46,7 @@ pub fn write_with(out: &mut impl io::Write, report: &DrillReport, data: &Markup)
             @if let Some(owner) = &lock.owner { ", owned by " (isolated(owner)) } @else { ", no owner" }
         }
     };
+
     let title = format!("{conclusion}: {}/{}", lock.namespace, lock.name);
     out.write_all(
         document(&title, &header, &content(report, data))
@@ -102,6 +104,7 @@ fn problems(report: &DrillReport) -> Markup {
         .iter()
         .filter_map(|boundary| Some((&boundary.name, boundary.doubt()?)))
         .collect();
+
     html! {
         @if report.lock.open.is_some() || !by_boundary.is_empty() {
             section {
@@ -121,6 +124,7 @@ fn boundary_result(boundary: &Rehearsed, last_claim: Option<&str>) -> Markup {
     let verdict = boundary
         .verdict
         .map_or_else(|| "Missing".to_owned(), |verdict| format!("{verdict:?}"));
+
     html! {
         div.found {
             h3 {

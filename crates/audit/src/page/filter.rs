@@ -44,6 +44,7 @@ impl Filter {
                 _ => {}
             }
         }
+
         filter
     }
 
@@ -52,6 +53,7 @@ impl Filter {
         let class = self.class.map(|class| format!("{class:?}"));
         let verdict = self.verdict.map(|verdict| format!("{verdict:?}"));
         let page = (self.page > 0).then(|| self.page.to_string());
+
         let parameters = [
             ("namespace", Some(self.namespace.as_str())),
             ("protection", self.protection.map(Protection::key)),
@@ -60,6 +62,7 @@ impl Filter {
             ("q", Some(self.text.as_str())),
             ("part", page.as_deref()),
         ];
+
         let non_empty = parameters
             .into_iter()
             .filter_map(|(name, value)| Some((name, value.filter(|value| !value.is_empty())?)));

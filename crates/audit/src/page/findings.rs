@@ -50,11 +50,13 @@ pub(crate) fn render(
     let (errors, warnings): (Vec<_>, Vec<_>) = declared
         .into_iter()
         .partition(|located| located.finding.severity == Severity::Error);
+
     let categories = [
         ("errors", "Other errors", errors),
         ("warnings", "Warnings and notes", warnings),
         ("undeclared", "Undeclared locks", undeclared),
     ];
+
     let mut occurrences = Occurrences::new();
     html! {
         @for (id, title, findings) in categories {
@@ -89,6 +91,7 @@ fn list_item<'a>(
         namespace,
         name,
     } = object;
+
     let count = occurrences
         .entry((finding.rule.id, object, &finding.about))
         .or_default();
@@ -97,6 +100,7 @@ fn list_item<'a>(
         finding.rule.id, finding.about
     );
     *count += 1;
+
     html! {
         div.found id=(text(id)) data-n=(text(namespace)) {
             b class=(finding.severity) { (finding.severity) } " " (isolated(object))

@@ -18,6 +18,7 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
         .chain(namespaces.iter().copied())
         .filter(|name| !name.is_empty());
     let namespaces = namespaces.map(|name| option(name, name, filter.namespace == name));
+
     let protections =
         Protection::ALL.map(|one| option(one.key(), one.label(), filter.protection == Some(one)));
     let classes = CLASSES.map(|class| {
@@ -27,6 +28,7 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
             filter.class == Some(class),
         )
     });
+
     html! {
         form id="filter" role="search" aria-label="Filter" {
             label.search {

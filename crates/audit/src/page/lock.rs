@@ -97,6 +97,7 @@ pub(super) fn card(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
     let (lock, protection) = (view.lock, view.protection.key());
     let [namespace, class, verdict] = filter_keys(lock);
     let history = History::of(lock, context);
+
     html! {
         article class={ "lock " (protection) } id={ "lock:" (element_id(lock)) }
             data-n=(namespace) data-c=(class) data-v=(verdict) data-p=(protection) {
@@ -170,6 +171,7 @@ fn owner_summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
     let Some(ownership) = &lock.ownership else {
         return Markup::default();
     };
+
     html! {
         @if let Some(owner) = &ownership.owner {
             (owner_name(owner.holder.as_deref().unwrap_or("invalid holder identity")))
@@ -196,6 +198,7 @@ fn description(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
         .iter()
         .flat_map(|purpose| purpose.split_whitespace())
         .collect();
+
     html! {
         @if !purpose.is_empty() { p.why dir="auto" { (text(purpose.join(" "))) } }
         @if lock.judged.verdict == Verdict::RiskAccepted {

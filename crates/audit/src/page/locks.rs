@@ -39,12 +39,14 @@ pub fn render(
     mode: PageMode,
 ) -> String {
     let (mut locks, mut other_findings) = view::join(assessment, coverages);
+
     let (summary, tone) = headline(assessment, &locks);
     // Put the scope first, so that narrow browser tabs for different clusters can be distinguished.
     let title = assessment
         .scope
         .as_ref()
         .map_or_else(|| summary.clone(), |scope| format!("{scope}: {summary}"));
+
     let header = html! {
         div id="said" data-stale[assessment.is_old] {
             @match tone {
@@ -62,6 +64,7 @@ pub fn render(
         }
         (form::render(filter, &namespaces(assessment)))
     };
+
     locks.retain(|view| filter.matches_lock(view));
     locks.sort_by_cached_key(|view| {
         let lock = view.lock;
@@ -72,8 +75,10 @@ pub fn render(
             &lock.id,
         )
     });
+
     other_findings
         .retain(|located| filter.matches_finding(&located.object, &located.finding.message));
+
     let context = PageContext {
         coverages,
         now,
@@ -116,6 +121,7 @@ fn content(
         PageMode::Served => (filter.page.saturating_mul(PAGE_SIZE), PAGE_SIZE),
         PageMode::File => (0, usize::MAX),
     };
+
     html! {
         @for section in PageSection::ALL {
             @if section == PageSection::Other && offset == 0 {
@@ -164,6 +170,7 @@ fn pagination(filter: &Filter, total: usize, offset: usize) -> Markup {
             .to_query()
         )
     };
+
     let last = offset.saturating_add(PAGE_SIZE).min(total);
     html! {
         nav aria-label="Pagination" {

@@ -86,6 +86,7 @@ pub(super) fn headline(assessment: &Assessment, locks: &[LockView<'_>]) -> (Stri
     } else {
         "No critical lock is declared".to_owned()
     };
+
     (text, Tone::Neutral)
 }
 
@@ -102,6 +103,7 @@ fn outages(locks: &[LockView<'_>], outage: Outage) -> Option<String> {
         Outage::Blocked => "Work is blocked",
         Outage::LockedOut => "An application is locked out",
     };
+
     Some(text(format_args!(
         "{state} at {}/{}{others}",
         first.namespace, first.name
@@ -117,6 +119,7 @@ fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<Stri
     };
     let [unprotected, unproven] =
         [Protection::Unprotected, Protection::Unproven].map(|kind| count(locks, kind));
+
     if unprotected > 0 {
         let suffix = if unproven == 0 {
             String::new()
@@ -128,15 +131,18 @@ fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<Stri
             critical_locks_are(unprotected)
         ));
     }
+
     if in_section(PageSection::Unproven) > 0 {
         return Some(format!(
             "{} not proven to be protected",
             critical_locks_are(unproven)
         ));
     }
+
     if assessment.is_old {
         return Some("The current state of the critical locks is unknown".to_owned());
     }
+
     let errors = assessment
         .findings
         .iter()
@@ -145,6 +151,7 @@ fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<Stri
     if errors > 0 {
         return Some(format!("{} to fix", plural(errors, "error")));
     }
+
     let faulty = in_section(PageSection::Faulty);
     (faulty > 0).then(|| format!("{} with a problem", plural(faulty, "lock")))
 }

@@ -20,6 +20,7 @@ pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal]) -> Ma
             .windows(2)
             .any(|pair| pair[0].term.refused.is_some() && pair[1].term.epoch == refusal.epoch)
     };
+
     let reported = refusals
         .iter()
         .filter(|refusal| !is_kept(refusal))
@@ -29,10 +30,12 @@ pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal]) -> Ma
         .filter_map(|lane| lane.term.refused)
         .chain(reported)
         .fold(0, u64::saturating_add);
+
     let earlier = lanes
         .iter()
         .filter_map(|lane| lane.refused)
         .filter(|kept| kept.count > 0 && kept.last.is_none());
+
     html! {
         @if let Some(timeline) = timeline {
             svg aria-hidden="true" {
@@ -93,6 +96,7 @@ fn takeover_summary(previous: &Lane<'_>, last: &Lane<'_>, now: Timestamp) -> Mar
 fn row(lane: &Lane<'_>) -> Markup {
     let term = lane.term;
     let start = term.began.0;
+
     html! {
         tr {
             td { (term.epoch) }

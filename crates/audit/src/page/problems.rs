@@ -27,10 +27,12 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
     let starts_with_fix = problems
         .first()
         .is_some_and(|problem| problem.fix.is_some());
+
     // An addition becomes a patch only together with the object's present fields.
     let mut fixes = problems.iter().filter_map(|problem| problem.fix.as_ref());
     let needs_patch = fixes
         .any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());
+
     html! {
         @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, problems, now)) } } }
         @if let Some(finding) = finding {
@@ -75,16 +77,19 @@ fn describe(fix: &Fix, has_guess: bool) -> Markup {
         .caution
         .as_deref()
         .or_else(|| assumes_guess.then_some(typos::ASSUMES_GUESS));
+
     let needs_edit = fix.accepts_risk || caution.is_some();
     let has_placeholder = fix
         .spec
         .as_ref()
         .is_some_and(|spec| spec.contains("\"TODO"));
     let disabled = |prefix: &'static str| if needs_edit { prefix } else { "" };
+
     let scripts = [
         ("Run this SQL", "-- ", &fix.sql),
         ("Run", "echo Skipped || ", &fix.command),
     ];
+
     let spec_label = if fix.caution.is_some() && fix.sql.is_some() {
         "Or accept the risk, and add to the spec"
     } else {
@@ -95,6 +100,7 @@ fn describe(fix: &Fix, has_guess: bool) -> Markup {
         ("Apply this JSON Patch", &fix.json_patch),
         ("Add to the Helm values", &fix.helm_values),
     ];
+
     html! {
         @if needs_edit {
             p.risk {

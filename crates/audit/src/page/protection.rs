@@ -39,6 +39,7 @@ impl Protection {
         if lock.class == Some(LockClass::EfficiencyOnly) {
             return Self::NotNeeded;
         }
+
         match (lock.judged.verdict, fenced) {
             (Verdict::NotRequired, _) => Self::NotNeeded,
             (Verdict::Invalid | Verdict::Violated | Verdict::Unenforced, _) => Self::Unprotected,

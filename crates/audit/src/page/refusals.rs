@@ -78,6 +78,7 @@ pub(super) fn recorded<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) ->
                 detail: latest.and_then(|refused| refused.last.as_deref()),
             });
         }
+
         entries.extend(refused.filter(|_| groups.is_empty()).map(|refused| Entry {
             boundary: name,
             epoch: Some(refused.epoch),
@@ -88,6 +89,7 @@ pub(super) fn recorded<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) ->
             detail: refused.last.as_deref(),
         }));
     }
+
     entries.sort_by_key(|entry| Reverse(entry.at));
     entries
 }
@@ -111,6 +113,7 @@ pub(super) fn render(refusals: &[Entry<'_>], now: Timestamp) -> Markup {
 fn item(refusal: &Entry<'_>, now: Timestamp) -> Markup {
     // A refused former owner is the product at work. A client without a claim is locked out.
     let lacks_claim = refusal.cause == RefusalCause::NoClaim;
+
     html! {
         li class=[lacks_claim.then_some("bad")] {
             b { (write_count(refusal.count)) " refused" }

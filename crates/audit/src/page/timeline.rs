@@ -69,6 +69,7 @@ impl Axis {
     fn new(mut times: Vec<Timestamp>) -> Self {
         times.sort_unstable();
         times.dedup();
+
         let mut at = 0.0;
         let mut positions = Vec::with_capacity(times.len());
         let mut previous = None;
@@ -79,6 +80,7 @@ impl Axis {
             positions.push((time, at));
             previous = Some(time);
         }
+
         // Avoid dividing by zero: a single timestamp is placed at the start.
         let total = if at > 0.0 { at } else { 1.0 };
         Self(
@@ -116,18 +118,21 @@ impl<'a> Timeline<'a> {
     ) -> Option<Self> {
         let terms: Vec<_> = ownership.terms.iter().rev().collect();
         let from = terms.iter().map(|term| term.began.0).min()?;
+
         let current_epoch = ownership
             .owner
             .as_ref()
             .and_then(|_| terms.last())
             .filter(|last| last.ended.is_none())
             .map(|last| last.epoch);
+
         let until = |term: &OwnerTerm| {
             term.ended
                 .as_ref()
                 .map(|ended| ended.0)
                 .or_else(|| (current_epoch == Some(term.epoch)).then_some(now))
         };
+
         let fences = || {
             boundaries
                 .iter()
@@ -145,6 +150,7 @@ impl<'a> Timeline<'a> {
                 ]
             })
             .flatten();
+
         let fence_times = fences()
             .filter(|fence| is_known(fence.epoch))
             .filter_map(|fence| Some(fence.activated_at.as_ref()?.0));
@@ -154,6 +160,7 @@ impl<'a> Timeline<'a> {
                 .filter(|refused| is_known(refused.epoch))
                 .map(|refused| refused.at)
         };
+
         // Omit events that precede the first recorded term.
         let axis = Axis::new(
             term_times
@@ -169,6 +176,7 @@ impl<'a> Timeline<'a> {
                 from: axis.at(next.began.0),
                 to: until(next).map_or(100.0, |until| axis.at(until)),
             };
+
             if let Some(count) = terms[index].refused {
                 return Some(RefusalsInTerm {
                     count,
@@ -176,6 +184,7 @@ impl<'a> Timeline<'a> {
                     last: None,
                 });
             }
+
             let during_next_term = || {
                 refusals
                     .iter()
@@ -188,6 +197,7 @@ impl<'a> Timeline<'a> {
                 last: Some(axis.at(last)),
             })
         };
+
         let lane = |(index, term): (usize, &&'a OwnerTerm)| {
             let began = term.began.0;
             let until = until(term);
@@ -195,6 +205,7 @@ impl<'a> Timeline<'a> {
             let admitted = fences()
                 .filter(|fence| fence.epoch == term.epoch)
                 .filter_map(|fence| fence.activated_at.as_ref());
+
             Lane {
                 term,
                 until,
@@ -209,12 +220,14 @@ impl<'a> Timeline<'a> {
                 refused: refused_after(index),
             }
         };
+
         let lanes = terms.iter().enumerate().map(lane).collect();
         let to = axis.0.last().map_or(from, |(last, _)| *last);
         let refusals = refusal_times()
             .filter(|at| *at >= from)
             .map(|at| axis.at(at))
             .collect();
+
         Some(Self {
             lanes,
             refusals,

@@ -83,6 +83,7 @@ pub(super) fn join<'a>(
         .iter()
         .map(|lock| (&lock.id, lock))
         .collect();
+
     let mut causes = HashMap::new();
     let mut others = Vec::new();
     for located in &assessment.findings {
@@ -101,6 +102,7 @@ pub(super) fn join<'a>(
             others.push(located);
         }
     }
+
     let views = assessment.locks.iter().map(|lock| {
         let finding = causes.get(&lock.id).copied();
         let fenced = coverages.fencing(&lock.id).map(|fencing| fencing.fenced);
@@ -112,6 +114,7 @@ pub(super) fn join<'a>(
             problems,
         }
     });
+
     (views.collect(), others)
 }
 
@@ -134,6 +137,7 @@ fn problems(
         // The operator reached the same verdict, and lists all of its causes.
         return problems;
     }
+
     let is_unlisted = verdict.reason == reason::NO_BOUNDARY_REGISTERED
         && problems
             .iter()
@@ -141,6 +145,7 @@ fn problems(
     if verdict.compliant == Truth::True || is_unlisted {
         return problems;
     }
+
     // A finding may add advice, or the name of an environment, to the verdict's message.
     let message = finding.map_or(&verdict.message, |located| &located.finding.message);
     match problems
@@ -157,6 +162,7 @@ fn problems(
             problems.insert(0, problem);
         }
     }
+
     problems
 }
 
@@ -172,6 +178,7 @@ fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &AuditFinding) -> bool {
     if !is_verdict_rule(&lock.judged, finding.rule) {
         return false;
     }
+
     match boundary_reason(lock, finding) {
         // One rule covers most reasons for a missing proof. A stopped owner takes precedence over all of them.
         Some(reason) if lock.judged.verdict == Verdict::Unproven => {
@@ -202,12 +209,14 @@ fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<&'sta
 fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding, coverages: &Coverages) -> bool {
     let (finding, recorded) = (&located.finding, coverages.problems(&lock.id));
     let has = |reason: &str| recorded.iter().any(|problem| problem.reason == reason);
+
     if *finding.rule == rule::BOUNDARY_MISSING {
         return has(reason::BOUNDARY_MISSING);
     }
     if *finding.rule == rule::BOUNDARY_NOT_LISTED {
         return has(reason::BOUNDARY_NOT_LISTED);
     }
+
     let from_check = coverages
         .finding_checked_at(located)
         .and_then(|_| boundary_reason(lock, finding));

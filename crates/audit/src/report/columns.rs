@@ -168,6 +168,7 @@ pub(super) fn wrap(message: &str, width: Option<usize>) -> String {
         text.push_str(word);
         column += length;
     }
+
     text
 }
 

@@ -65,6 +65,7 @@ impl AuditReport<'_> {
             survey,
             options,
         } = *self;
+
         match format {
             Format::Table => table::write(out, result, coverages, survey, &style),
             Format::Json => writeln!(out, "{}", json::render(result, coverages, survey, options)?),

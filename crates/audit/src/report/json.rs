@@ -348,6 +348,7 @@ pub(crate) fn render(
 ) -> serde_json::Result<String> {
     let counts = FindingCounts::new(result);
     let unread = survey.unread(result);
+
     let report = JsonReport {
         version: VERSION,
         as_of: Time(options.now),
@@ -410,6 +411,7 @@ pub(crate) fn render(
             )
             .collect(),
     };
+
     serde_json::to_string_pretty(&report)
 }
 
@@ -443,6 +445,7 @@ fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
         .iter()
         .filter(|boundary| boundary.judged.is_some());
     let (good, all) = lock.judged.summary;
+
     Lock {
         namespace: &lock.id.namespace,
         name: &lock.id.name,
@@ -495,6 +498,7 @@ fn unclassified(found: &DetectedLock) -> Unclassified<'_> {
         namespace: Some(namespace),
         name,
     };
+
     let (container, lock) = match &found.form {
         LockMechanism::Election {
             container,
@@ -528,10 +532,12 @@ fn unclassified(found: &DetectedLock) -> Unclassified<'_> {
         ),
         LockMechanism::Single(_) => (None, None),
     };
+
     let lease = lock
         .as_ref()
         .filter(|lock| lock.kind == "Lease")
         .and_then(|lock| lock.name);
+
     Unclassified {
         form: found.form.to_string(),
         object: object(&found.object),
@@ -546,6 +552,7 @@ fn unclassified(found: &DetectedLock) -> Unclassified<'_> {
 fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>, coverages: &Coverages) -> Undeclared<'a> {
     let mut objects: Vec<_> = lock.detected.iter().map(|found| &found.object).collect();
     objects.dedup();
+
     Undeclared {
         id: lock.sites.first().map(|site| site.id.as_str()),
         name: lock.name(),
@@ -573,6 +580,7 @@ fn possible_lock((rank, lock): (usize, &PossibleLock)) -> Possible<'_> {
         function: site.function.as_deref(),
         lock: site.lock.as_deref(),
     });
+
     Possible {
         name: &lock.name,
         kind: lock.kind,

@@ -14,6 +14,7 @@ pub(crate) fn render(result: &Assessment) -> std::io::Result<String> {
     for lock in &result.locks {
         findings.entry(lock.id.to_string()).or_default();
     }
+
     for found in unexcused(result) {
         let object = if found.object.kind.is_empty() {
             found.place.file.to_string()
@@ -22,10 +23,12 @@ pub(crate) fn render(result: &Assessment) -> std::io::Result<String> {
         };
         findings.entry(object).or_default().push(found);
     }
+
     let mut suite = TestSuite::new("fencedlock audit");
     for (object, findings) in findings {
         suite.add_test_case(test_case(object, &findings));
     }
+
     let mut report = Report::new("fencedlock");
     report.add_test_suite(suite);
     // XML cannot represent these two characters.
@@ -40,6 +43,7 @@ fn test_case(object: String, findings: &[&LocatedFinding]) -> TestCase {
     let (failing, informational): (Vec<_>, Vec<_>) = findings
         .iter()
         .partition(|found| found.finding.severity > Severity::Info);
+
     let describe = |found: &&&LocatedFinding| {
         let place = if found.place.line == 0 {
             String::new()
@@ -51,6 +55,7 @@ fn test_case(object: String, findings: &[&LocatedFinding]) -> TestCase {
             found.finding.severity, found.finding.rule.id, found.finding.message
         )
     };
+
     let status = failing
         .first()
         .map_or_else(TestCaseStatus::success, |first| {
@@ -62,6 +67,7 @@ fn test_case(object: String, findings: &[&LocatedFinding]) -> TestCase {
                 .set_description(text.join("\n\n"));
             status
         });
+
     let mut case = TestCase::new(object, status);
     case.set_classname("fencedlock");
     if !informational.is_empty() {
@@ -73,5 +79,6 @@ fn test_case(object: String, findings: &[&LocatedFinding]) -> TestCase {
                 .join("\n\n"),
         );
     }
+
     case
 }

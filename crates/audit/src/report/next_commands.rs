@@ -37,6 +37,7 @@ pub(super) fn choose(
             .then(|| (format!("{audit} --list-unread"), "list what was not read"));
         return list.into_iter().collect();
     };
+
     let about = |found: &LocatedFinding| {
         let reason = result
             .locks
@@ -48,9 +49,11 @@ pub(super) fn choose(
             "see how to fix the most severe finding",
         )
     };
+
     let problem = unexcused(result)
         .find(|found| !is_undeclared(found.finding.rule) && !unread::is_summarized(found));
     let is_error = |found: &&LocatedFinding| found.finding.severity == Severity::Error;
+
     let mut open = locks
         .iter()
         .filter(|listed| listed.excuse.is_none())
@@ -58,6 +61,7 @@ pub(super) fn choose(
     let has_open = open.peek().is_some();
     let may_expire = open.clone().any(can_be_drilled);
     let write_baseline = format!("{audit} --write-baseline known.json");
+
     let candidates = [
         problem
             .filter(|found| {
@@ -94,6 +98,7 @@ pub(super) fn choose(
             "write a page to share",
         )),
     ];
+
     let mut commands: Vec<(String, _)> = Vec::new();
     for candidate in candidates.into_iter().flatten() {
         // The drill takes no other command's place.
@@ -105,6 +110,7 @@ pub(super) fn choose(
     }
 
     add_gate(&mut commands, &write_baseline, audit);
+
     commands
 }
 
@@ -141,6 +147,7 @@ fn init(
     if !matches!(fenceable, Fenceable::Yes(_) | Fenceable::ByApiServer) || controller.is_some() {
         return None;
     }
+
     let workload = lock.detected.first().map(|found| &found.object);
     if let Some(command) = lock
         .sites
@@ -149,6 +156,7 @@ fn init(
     {
         return Some(command);
     }
+
     let found = lock.detected.first()?;
     let is_supported = ["CronJob", "Job", "Deployment", "StatefulSet", "DaemonSet"]
         .contains(&&*found.object.kind)
@@ -156,6 +164,7 @@ fn init(
             found.form,
             LockMechanism::Election { .. } | LockMechanism::Single(_)
         );
+
     let workload = format!(
         "{}/{}",
         found.object.kind.to_ascii_lowercase(),
@@ -166,6 +175,7 @@ fn init(
         .context
         .as_ref()
         .map(|context| format!(" --context {}", shell_quoted(context)));
+
     is_supported.then(|| {
         format!(
             "fencedlock init {} -n {}{}{}",

@@ -32,6 +32,7 @@ pub(crate) fn render(result: &Assessment, now: Timestamp) -> serde_json::Result<
         .findings
         .iter()
         .map(|found| (&found.object, finding(found)));
+
     let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
     for (object, mut entry) in findings.chain(compliant.map(|lock| (&lock.id, pass(lock)))) {
         entry["source"] = json!(SOURCE);
@@ -43,12 +44,14 @@ pub(crate) fn render(result: &Assessment, now: Timestamp) -> serde_json::Result<
         let namespace = Some(&*object.namespace).filter(|namespace| is_dns_label(namespace));
         by_namespace.entry(namespace).or_default().push(entry);
     }
+
     let reports = by_namespace.iter().flat_map(|(namespace, results)| {
         results
             .chunks(MAX_RESULTS)
             .enumerate()
             .map(|(index, results)| report(*namespace, index, results))
     });
+
     serde_json::to_string_pretty(
         &json!({"apiVersion": "v1", "kind": "List", "items": reports.collect::<Vec<_>>()}),
     )
@@ -61,6 +64,7 @@ fn report(namespace: Option<&str>, index: usize, results: &[Value]) -> Value {
             .filter(|entry| entry["result"] == outcome)
             .count()
     };
+
     let name = if index == 0 {
         SOURCE.to_owned()
     } else {
@@ -70,6 +74,7 @@ fn report(namespace: Option<&str>, index: usize, results: &[Value]) -> Value {
     if let Some(namespace) = namespace {
         metadata["namespace"] = json!(namespace);
     }
+
     json!({
         "apiVersion": "wgpolicyk8s.io/v1alpha2",
         "kind": if namespace.is_some() { "PolicyReport" } else { "ClusterPolicyReport" },
@@ -96,10 +101,12 @@ fn finding(found: &LocatedFinding) -> Value {
         Severity::Warning => ("warn", "medium"),
         Severity::Info => ("warn", "info"),
     };
+
     let excuse = found.excused.as_ref().map(|excuse| match excuse {
         FindingExemption::Suppressed { reason, until } => format!("{reason} (until {until})"),
         FindingExemption::Known => "recorded in the baseline".to_owned(),
     });
+
     let mut properties =
         BTreeMap::from([("explain", format!("fencedlock explain {}", finding.rule.id))]);
     properties.extend((!finding.about.is_empty()).then(|| ("about", finding.about.clone())));
@@ -108,6 +115,7 @@ fn finding(found: &LocatedFinding) -> Value {
             .then(|| ("at", format!("{}:{}", found.place.file, found.place.line))),
     );
     properties.extend(excuse.map(|excuse| ("excused", excuse)));
+
     json!({
         "policy": finding.rule.id,
         "result": if found.excused.is_some() { "skip" } else { outcome },

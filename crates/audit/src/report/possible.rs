@@ -32,6 +32,7 @@ pub(super) fn render(locks: &[PossibleLock], width: Option<usize>) -> String {
     } else {
         format!(" -o json lists {hidden} more.")
     };
+
     let note = format!(
         "Possible locks never fail the audit. Confirm or dismiss each in .fencedlock.yaml.{more}"
     );
@@ -49,6 +50,7 @@ fn row(lock: &PossibleLock) -> Option<Vec<String>> {
             .unwrap_or(&lock.name)
             .to_owned(),
     };
+
     let at = with_others(
         &format!("{}:{}", first.place.file, first.place.line),
         lock.sites.len() - 1,

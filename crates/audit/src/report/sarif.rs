@@ -52,6 +52,7 @@ fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
         .iter()
         .position(|rule| rule.id == finding.rule.id);
     let object = found.object.to_string();
+
     let mut location = json!({});
     if found.place.line > 0 {
         // Scanners expect a path in the repository, so standard input gets a placeholder.
@@ -66,11 +67,13 @@ fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
     if !object.is_empty() {
         location["logicalLocations"] = json!([{"fullyQualifiedName": object, "kind": "object"}]);
     }
+
     let text = if object.is_empty() {
         finding.message.clone()
     } else {
         format!("{object}: {}", finding.message)
     };
+
     let mut result = json!({
         "ruleId": finding.rule.id,
         "ruleIndex": index,
@@ -80,9 +83,11 @@ fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
         // Keeps the finding's identity stable when line numbers change.
         "partialFingerprints": {"fencedlock/v1": format!("{}/{object}/{}", finding.rule.id, survey.subject_of(found))},
     });
+
     if let Some(site) = survey.site_of(found) {
         result["partialFingerprints"]["fencedlock/lock/v1"] = json!(site.id);
     }
+
     match &found.excused {
         None => {}
         Some(FindingExemption::Suppressed { reason, until }) => {
@@ -95,6 +100,7 @@ fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
                 json!([{"kind": "external", "justification": "recorded in the baseline"}]);
         }
     }
+
     result
 }
 
@@ -110,6 +116,7 @@ fn uri(file: &str) -> String {
             let _ = std::fmt::Write::write_fmt(&mut text, format_args!("%{byte:02X}"));
         }
     }
+
     if file.starts_with('/') {
         format!("file://{text}")
     } else {

@@ -130,6 +130,7 @@ pub fn write(
         terminal: *terminal,
         undeclared,
     };
+
     if terminal.verbose || terminal.list_unread {
         return report.write(
             out,
@@ -150,10 +151,12 @@ impl TextReport<'_> {
             rows: MIN_ROWS,
             counts_repeats: false,
         };
+
         least.counts_repeats = self.spare_lines(least).is_none();
 
         // In a narrow terminal, a row can take several lines.
         let spare = self.spare_lines(least).unwrap_or_default();
+
         (MIN_ROWS + 1..=MIN_ROWS + spare)
             .rev()
             .map(|rows| Extent { rows, ..least })
@@ -176,6 +179,7 @@ impl TextReport<'_> {
             terminal,
             ..
         } = *self;
+
         let unread = survey.unread(result);
         let mut gap = "";
         self.findings(
@@ -184,6 +188,7 @@ impl TextReport<'_> {
             extent,
             &mut gap,
         )?;
+
         if !result.locks.is_empty() {
             writeln!(
                 out,
@@ -192,6 +197,7 @@ impl TextReport<'_> {
                 verdicts(result, coverages, terminal.width)
             )?;
         }
+
         self.undeclared_locks(out, extent, &mut gap)?;
         if !survey.possible.is_empty() {
             writeln!(
@@ -201,6 +207,7 @@ impl TextReport<'_> {
                 possible::render(&survey.possible, terminal.width)
             )?;
         }
+
         if gap.is_empty() && (!unread.is_empty() || !result.unread.is_empty()) {
             writeln!(
                 out,
@@ -211,6 +218,7 @@ impl TextReport<'_> {
             writeln!(out, "No lock was found.")?;
             gap = "\n";
         }
+
         let is_listed = |found: &LocatedFinding| {
             !terminal.verbose
                 && (is_undeclared(found.finding.rule)
@@ -219,16 +227,19 @@ impl TextReport<'_> {
         let others = unexcused(result)
             .filter(|found| !is_fault(found) && !unread::is_summarized(found) && !is_listed(found));
         self.findings(out, others, extent, &mut gap)?;
+
         for note in &result.unread {
             let head = terminal.paint(style(Severity::Warning), "note:");
             writeln!(out, "\n{head} {}", printable(note))?;
         }
+
         let input = unread::summary(survey, &unread, terminal.list_unread);
         writeln!(
             out,
             "{gap}{input}{}",
             summary(result, self.undeclared.len(), survey.possible.len())
         )?;
+
         let omitted = Omitted {
             sites: !terminal.verbose,
             unread: !terminal.list_unread && unread::is_abridged(&unread),
@@ -259,12 +270,14 @@ impl TextReport<'_> {
                     continue;
                 }
             }
+
             write!(out, "{}", std::mem::replace(gap, "\n"))?;
             finding(out, found, self.terminal)?;
             if let Some(at) = self.coverages.finding_checked_at(found) {
                 writeln!(out, "  checked at {at}")?;
             }
         }
+
         let repeats: Vec<_> = counts
             .iter()
             .filter(|(_, count)| **count > 1)
@@ -290,6 +303,7 @@ impl TextReport<'_> {
             terminal,
             ..
         } = *self;
+
         let has_several = self
             .undeclared
             .iter()
@@ -300,6 +314,7 @@ impl TextReport<'_> {
             .undeclared
             .iter()
             .partition(|listed| listed.controller.is_some() && has_several && !terminal.verbose);
+
         let (harmless, own): (Vec<_>, Vec<_>) = own
             .into_iter()
             .partition(|listed| listed.is_harmless && !terminal.verbose);
@@ -312,14 +327,17 @@ impl TextReport<'_> {
             let shown = &own[..own.len().min(extent.rows)];
             lines.push(undeclared::table(shown, terminal.verbose, terminal.width));
         }
+
         if own.len() > extent.rows {
             lines.push(format!("--verbose lists {} more", own.len() - extent.rows));
         }
         lines.extend(undeclared::not_needed(harmless.len()));
         lines.extend(undeclared::controllers(&foreign, timings.count()));
+
         if lines.is_empty() {
             return Ok(());
         }
+
         writeln!(out, "{}{}", std::mem::replace(gap, "\n"), lines.join("\n"))?;
         advice(out, result, &own, survey, terminal)
     }
@@ -343,6 +361,7 @@ fn advice(
             None => rules.push((found, 0)),
         }
     }
+
     if !rules.is_empty() {
         writeln!(out)?;
     }
@@ -367,6 +386,7 @@ fn advice(
         };
         writeln!(out, "{head}: {}{}", printable(&first), and_more(more))?;
     }
+
     undeclared::advice(locks, survey)
         .iter()
         .try_for_each(|line| writeln!(out, "{}", wrap(&printable(line), terminal.width)))
@@ -387,6 +407,7 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
         row.extend(coverages.fencing(&lock.id).map(Fencing::column));
         row
     };
+
     // List locks with problems first.
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| {
@@ -396,6 +417,7 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
         )
     });
     let rows: Vec<_> = locks.into_iter().map(row).collect();
+
     // Only a cluster audit has the last column.
     let headings = [
         Column::required("NAMESPACE"),
@@ -419,11 +441,13 @@ fn finding(
         style(severity),
         &format!("{severity}[{}]", found.finding.rule.id),
     );
+
     let object = if found.object.kind.is_empty() {
         String::new()
     } else {
         format!(": {}", printable(&found.object.to_string()))
     };
+
     let place = if found.place.line == 0 {
         String::new()
     } else {
@@ -433,6 +457,7 @@ fn finding(
             found.place.line
         )
     };
+
     writeln!(
         out,
         "{head}{object}\n{place}{}",
@@ -452,6 +477,7 @@ fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
         plural(counts.errors, "error"),
         plural(counts.warnings, "warning"),
     ];
+
     if possible > 0 {
         parts.insert(1, plural(possible, "possible lock"));
     }
@@ -462,6 +488,7 @@ fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
     if result.locks.is_empty() {
         parts.push(format!("{} scanned", plural(result.workloads, "workload")));
     }
+
     if counts.suppressed > 0 {
         parts.push(format!("{} suppressed", counts.suppressed));
     }
@@ -478,6 +505,7 @@ fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
     if result.off > 0 {
         parts.push(format!("{} from disabled rules", result.off));
     }
+
     parts.join(", ")
 }
 

@@ -80,6 +80,7 @@ pub(super) fn list<'a>(
             .map(|key| excuses.get(&key).copied().unwrap_or(Some("rule off")))
             .min()
             .flatten();
+
         let traits = &coverages.traits;
         let fenceable = lock.fenceable(traits);
         Listed {
@@ -92,6 +93,7 @@ pub(super) fn list<'a>(
             lock,
         }
     };
+
     let mut locks: Vec<_> =
         UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
             .into_iter()
@@ -161,6 +163,7 @@ pub(super) fn table(locks: &[&Listed<'_>], verbose: bool, width: Option<usize>) 
     } else {
         Column::optional("USED BY")
     };
+
     let columns = [
         Column::required("UNDECLARED LOCK"),
         Column::optional("TYPE"),
@@ -171,6 +174,7 @@ pub(super) fn table(locks: &[&Listed<'_>], verbose: bool, width: Option<usize>) 
     ];
 
     let rows: Vec<_> = locks.iter().flat_map(|lock| rows(lock, verbose)).collect();
+
     columns::render(&columns, &rows, width)
 }
 
@@ -198,6 +202,7 @@ fn rows(
             format!("{}:{}", place.file, place.line)
         }
     };
+
     let mut uses: Vec<_> = lock
         .sites
         .iter()
@@ -209,6 +214,7 @@ fn rows(
             .map(|found| (found.object.to_string(), at(&found.place))),
     );
     uses.dedup();
+
     let in_source = lock
         .sites
         .first()
@@ -216,6 +222,7 @@ fn rows(
         .map(|site| site.title().to_owned());
     let name = in_source.or_else(|| lock.name());
     let name = name.unwrap_or_else(|| if lock.store().is_some() { "?" } else { "-" }.to_owned());
+
     let risk = match lock.expiry() {
         _ if lock.has_fault() => "excludes nobody".to_owned(),
         Some(expiry) => format!("expires {}", short(expiry)),
@@ -228,6 +235,7 @@ fn rows(
         .into_iter()
         .flatten()
         .collect();
+
     let answer: Vec<_> = [fenceable.answer()]
         .into_iter()
         .chain(fenceable.detail())
@@ -237,12 +245,14 @@ fn rows(
     } else {
         "singleton".to_owned()
     };
+
     let mut head = [name, kind, risk.join(", "), answer.join(": ")];
     if !verbose {
         let workload = lock.detected.first().map(|found| found.object.to_string());
         let at = with_others(&uses[0].1, uses.len() - 1);
         uses = vec![(workload.unwrap_or_else(|| uses[0].0.clone()), at)];
     }
+
     uses.into_iter()
         .map(|(user, at)| {
             std::mem::take(&mut head)
@@ -280,6 +290,7 @@ pub(super) fn controllers(locks: &[&Listed<'_>], default_timings: usize) -> Opti
             .collect::<BTreeSet<_>>(),
     );
     let listed = &names[..names.len().min(MAX_LISTED)];
+
     let timings = format!("{default_timings} with default timings that leave no margin");
     let parts: Vec<_> = [
         (!locks.is_empty()).then(|| {
@@ -295,6 +306,7 @@ pub(super) fn controllers(locks: &[&Listed<'_>], default_timings: usize) -> Opti
     .into_iter()
     .flatten()
     .collect();
+
     (!parts.is_empty()).then(|| format!("Other projects' controllers: {}", parts.join("; ")))
 }
 
@@ -304,12 +316,14 @@ pub(super) fn advice(locks: &[&Listed<'_>], survey: &Survey) -> Vec<String> {
         .iter()
         .filter(|listed| listed.excuse.is_none())
         .collect();
+
     let risks: BTreeSet<_> = open.iter().map(|listed| listed.lock.risk()).collect();
     let mut lines: Vec<_> = risks
         .into_iter()
         .map(describe)
         .map(|(word, why)| format!("{word}: {why}"))
         .collect();
+
     let mut fixes: BTreeMap<String, usize> = BTreeMap::new();
     for (
         rank,

@@ -29,6 +29,7 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
             source_files,
             skipped_tests,
         } = survey.read;
+
         let others = [
             (charts, UnreadKind::Chart),
             (kustomizations, UnreadKind::Kustomization),
@@ -42,6 +43,7 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
             .into_iter()
             .chain(others)
             .collect();
+
         // Writing to a String cannot fail.
         let tests = (skipped_tests > 0)
             .then(|| format!(". Skipped as tests: {}", plural(skipped_tests, "file")));
@@ -52,9 +54,11 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
             tests.unwrap_or_default()
         );
     }
+
     if unread.is_empty() {
         return text;
     }
+
     let groups: Vec<_> = unread
         .chunk_by(|one, other| one.kind == other.kind)
         .collect();
@@ -68,6 +72,7 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
         " (--list-unread lists all)"
     };
     let _ = writeln!(text, "Not read: {}{hint}", counts.join(", "));
+
     for group in groups {
         for Unread {
             place,
@@ -89,6 +94,7 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
             let _ = writeln!(text, "  {}", printable(&format!("{name}: {reason}")));
         }
     }
+
     text
 }
 

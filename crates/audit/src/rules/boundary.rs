@@ -41,6 +41,7 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
     if boundary.judged.verdict == BoundaryVerdict::Invalid {
         findings.push(rule::FIELD_INVALID.finds("", &boundary.judged.message));
     }
+
     if !boundary.lock_is_there {
         let lock = &boundary.spec.lock_ref.name;
         let message = format!(
@@ -49,6 +50,7 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
         );
         findings.push(rule::BOUNDARY_WITHOUT_LOCK.finds("", message));
     }
+
     findings.extend(placeholders::all(boundary.spec).iter().map(|error| {
         rule::FIELD_INVALID
             .finds(&error.path, error.to_string())
@@ -62,6 +64,7 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
             .declared_types()
             .flat_map(|type_| section_findings(boundary.spec, type_)),
     );
+
     findings
 }
 
@@ -100,6 +103,7 @@ pub fn field_finding(error: &FieldError, object: &Value) -> AuditFinding {
 fn expires_soon(boundary: &BoundaryRuleInput<'_>) -> Option<AuditFinding> {
     let accepted = boundary.spec.risk_acceptance.as_ref()?;
     let (term, _) = acceptance::expiry_state(accepted, boundary.now, boundary.soon);
+
     (term == acceptance::ExpiryState::EndsSoon).then(|| {
         let days = accepted.expires.0.duration_since(boundary.now).as_hours() / 24;
         let message = format!(
@@ -149,6 +153,7 @@ fn statement_finding(
 ) -> Option<AuditFinding> {
     let declared = postgres.conditional_update.as_ref()?;
     let (mistake, explanation) = mistakes::mistake(declared, &postgres.tables, writes?)?;
+
     let rule = match mistake {
         Mistake::AdvisoryLock => &rule::LOCK_AS_BOUNDARY,
         Mistake::SeparateSelect => &rule::SELECT_THEN_UPDATE,
@@ -158,6 +163,7 @@ fn statement_finding(
         Mistake::ZeroAccepted => &rule::EPOCH_ZERO_ACCEPTED,
         Mistake::NotProvable => &rule::STATEMENT_NOT_PROVABLE,
     };
+
     let field = "spec.postgres.conditionalUpdate.statement";
     Some(rule.finds(field, format!("{field}: {explanation}")))
 }

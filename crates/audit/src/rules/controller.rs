@@ -21,12 +21,14 @@ pub(crate) fn check(
     let Some(account) = spec.account_settings() else {
         return Vec::new();
     };
+
     let admits_only_owner = account.refuse == Refuse::AllButOwner;
     let mut findings = Vec::new();
     let mut report = |field: &str, message: String| {
         findings
             .push(CONTROLLER_MAY_BE_BLOCKED.finds(format!("spec.serviceAccount.{field}"), message));
     };
+
     for controller in controllers {
         let name = &controller.name;
         if controller.rejoins && account.reacquire != Reacquire::Allow {
@@ -37,6 +39,7 @@ pub(crate) fn check(
             );
             report("reacquire", message);
         }
+
         if controller.hosts_operator && admits_only_owner {
             let message = format!(
                 "a new leader of {name} cannot write while the fencedlock operator is down. If the operator \
@@ -44,6 +47,7 @@ pub(crate) fn check(
             );
             report("refuse", message);
         }
+
         let missing =
             controller.missing_exceptions(pod_namespace, &account.name, &account.exceptions);
         if !missing.is_empty() && admits_only_owner {
@@ -55,6 +59,7 @@ pub(crate) fn check(
             report("exceptions", message);
         }
     }
+
     if workloads.len() > 1 && admits_only_owner {
         let message = format!(
             "several workloads use this ServiceAccount ({}), and only the owner's pod may write: give the \
@@ -63,6 +68,7 @@ pub(crate) fn check(
         );
         report("name", message);
     }
+
     findings
 }
 

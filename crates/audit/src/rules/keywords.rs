@@ -82,6 +82,7 @@ pub(super) fn lock_service(receiver: &str) -> Option<&'static str> {
         "shedlock",
         "zookeeper",
     ];
+
     let lower = receiver.to_ascii_lowercase();
     find_keyword(receiver, WORDS)
         .or_else(|| PARTS.iter().copied().find(|part| lower.contains(part)))
@@ -98,10 +99,12 @@ pub(super) fn per_run_value(name: &str) -> Option<&str> {
         (is_hex && !is_number && has_digit && part.len() >= 7)
             || (is_number && matches!(part.len(), 8 | 10 | 13))
     };
+
     // Scaffolding tools generate names like "80807133.example.com" once per project, so the number is stable.
     if name.contains('.') {
         return None;
     }
+
     name.split(['-', '_']).skip(1).find(is_run)
 }
 

@@ -50,11 +50,13 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let mut findings: Vec<_> = boundary_findings
         .filter(|finding| is_critical || *finding.rule == rule::BOUNDARY_INVALID)
         .collect();
+
     // Skip the verdict's finding if the same rule is already reported for an individual boundary.
     let overall = verdict_finding(lock)
         .filter(|overall| findings.iter().all(|finding| finding.rule != overall.rule));
     findings.extend(overall);
     findings.extend(weak_contracts(lock));
+
     match lock.spec.class {
         LockClass::CorrectnessCritical => {
             findings.extend(unordered_token_finding(lock));
@@ -62,6 +64,7 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
         }
         LockClass::EfficiencyOnly => findings.extend(mentions_data(lock)),
     }
+
     for extra in lock.boundaries.iter().filter(|b| !b.listed) {
         let message = format!(
             "WriteBoundary {:?} refers to this lock, but spec.writeBoundaries does not list it: add it, so \
@@ -70,6 +73,7 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
         );
         findings.push(rule::BOUNDARY_NOT_LISTED.finds(&extra.name, message));
     }
+
     if let Some(value) = lock
         .spec
         .coordinator
@@ -84,6 +88,7 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
         );
         findings.push(rule::PER_RUN_LEASE_NAME.finds("", message));
     }
+
     let external = lock.spec.coordinator.external.as_ref();
     if external.is_some_and(|external| external.system.to_lowercase().contains("advisory")) {
         for finding in findings
@@ -95,6 +100,7 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
             );
         }
     }
+
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     findings
 }
@@ -122,6 +128,7 @@ fn verdict_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
         rule if *rule == rule::UNORDERED_COORDINATOR => unordered_token_rule(lock.spec),
         rule => rule,
     };
+
     Some(soften_pending(
         lock,
         evaluation.reason,
@@ -185,6 +192,7 @@ fn without_boundary(lock: &LockRuleInput<'_>) -> AuditFinding {
                 controller.name
             )
         });
+
     rule::CRITICAL_LOCK_WITHOUT_BOUNDARY.finds("", format!("{}{advice}", lock.judged.message))
 }
 
@@ -220,6 +228,7 @@ fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Op
         BoundaryLookup::Unreadable(_) => return None,
         BoundaryLookup::Present(present) => &present.judgement,
     };
+
     let rule: &Rule = match (evaluation.verdict, evaluation.reason) {
         (BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted, _) => return None,
         (BoundaryVerdict::Invalid, _) => &rule::BOUNDARY_INVALID,
@@ -230,6 +239,7 @@ fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Op
         (BoundaryVerdict::CannotEnforce, _) => &rule::RECEIVER_CANNOT_ENFORCE,
         (BoundaryVerdict::Unproven, reason) => unproven_rule(reason),
     };
+
     Some(soften_pending(
         lock,
         evaluation.reason,
@@ -264,6 +274,7 @@ fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let token = lock
         .spec
         .compared_token(lock.specs.iter().map(|(_, spec)| (*spec, None)));
+
     let mut message = fencedlock_rules::lock::unordered_token_message(token)?;
     if lock.specs.is_empty() {
         message.push_str(". A boundary of type External needs no ordered token");
@@ -279,6 +290,7 @@ fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     if !is_needed || lock.judged.reason == reason::CONTRACT_TOO_WEAK {
         return Vec::new();
     }
+
     let weak = lock.specs.iter().filter_map(|(name, spec)| {
         let explanation = if spec.is_conditional() {
             "only the new owner's first write raises the fence of a conditional update"
@@ -296,6 +308,7 @@ fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
         );
         Some(rule::CONTRACT_TOO_WEAK.finds(*name, message))
     });
+
     weak.collect()
 }
 
@@ -312,6 +325,7 @@ fn missing_fields(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
                        two owners would corrupt";
         findings.push(rule::CRITICAL_LOCK_WITHOUT_PURPOSE.finds("", message));
     }
+
     let is_taken = |name: &str| {
         lock.specs
             .iter()
@@ -324,11 +338,13 @@ fn missing_fields(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
         }
         _ => false,
     };
+
     if lock.spec.replay.is_none() && lock.boundaries.iter().any(is_fenced) {
         let message = "spec.replay is not set: an owner can repeat a write under its own epoch; declare \
                        what makes that harmless (Transactional, IdempotencyKey or Ledger)";
         findings.push(rule::REPLAY_UNDECLARED.finds("", message));
     }
+
     findings
 }
 
@@ -346,9 +362,11 @@ pub(super) fn mentions_data(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
         ("spec.purpose", lock.spec.purpose.as_deref().unwrap_or("")),
     ];
     fields.extend(lock.specs.iter().flat_map(|(_, spec)| spec.names()));
+
     let (field, word) = fields
         .into_iter()
         .find_map(|(field, text)| Some((field, find_keyword(text, DATA_KEYWORDS)?)))?;
+
     let message = format!(
         "the lock is EfficiencyOnly, and {field} mentions {word:?}: if two owners could corrupt that, \
          declare it CorrectnessCritical. If they only duplicate work, no change is needed"

@@ -27,6 +27,7 @@ pub fn read(path: &Path) -> Result<(Baseline, StoredBaseline), ScanError> {
         );
         return Err(failed(path, message));
     }
+
     Ok((baseline, stored))
 }
 
@@ -40,6 +41,7 @@ pub fn write(
     // If environments disagree about a lock's class, the last entry wins, and it must be the critical one.
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| lock.class == Some(LockClass::CorrectnessCritical));
+
     let locks = locks.into_iter().filter_map(|lock| {
         let entry = BaselineLock {
             class: lock.class?,
@@ -52,6 +54,7 @@ pub fn write(
         until: read(path).ok().and_then(|(old, _)| old.until),
         ..Baseline::new(locks, result.findings.iter())
     };
+
     // An absolute path means nothing in another checkout.
     let mut paths = paths.to_vec();
     paths.retain(|own| own != "-" && Path::new(own).is_relative());
@@ -59,6 +62,7 @@ pub fn write(
 
     let text = serde_json::to_string_pretty(&stored).map_err(|error| failed(path, error))?;
     fs::write(path, text + "\n").map_err(|error| failed(path, error))?;
+
     Ok(baseline)
 }
 

@@ -131,6 +131,7 @@ impl ClusterReader {
     /// Lists all objects to audit. Reports progress to `bar`, and clears it at the end.
     pub async fn list_all(&mut self, bar: &ProgressBar) -> Result<Vec<AuditItem>, ScanError> {
         let guards = self.recorded_guards().await;
+
         // Three lists at once, so that the API server encodes one page while this process parses another.
         let (mut second, mut third, hidden) = (self.fresh(), self.fresh(), ProgressBar::hidden());
         let (locks, boundaries, leases) = futures::join!(
@@ -138,12 +139,14 @@ impl ClusterReader {
             second.list::<WriteBoundary>(&hidden),
             third.list::<Lease>(&hidden)
         );
+
         let mut all = locks?;
         all.extend(boundaries?);
         self.notes
             .extend(second.notes.into_iter().chain(third.notes));
         self.times.extend(second.times);
         self.existing.boundaries.extend(second.existing.boundaries);
+
         all.extend(self.complete_inventory(leases?, &guards, bar).await?);
         bar.finish_and_clear();
         Ok(all)
@@ -186,9 +189,11 @@ impl ClusterReader {
         all.extend(self.list::<StatefulSet>(bar).await?);
         all.extend(self.list::<DaemonSet>(bar).await?);
         all.extend(self.list::<CronJob>(bar).await?);
+
         stream::iter(&mut all)
             .for_each_concurrent(MAX_CONCURRENT_REQUESTS, |item| self.resolve_owner(item))
             .await;
+
         all.extend(
             guards
                 .iter()
@@ -224,6 +229,7 @@ impl ClusterReader {
         let plural = K::plural(&());
         bar.set_message(plural.to_string());
         bar.set_position(0);
+
         let mut all = Vec::new();
         let mut pages = ListParams::default().limit(PAGE_SIZE);
         loop {
@@ -253,6 +259,7 @@ impl ClusterReader {
                 }
                 Err(error) => return Err(ScanError::List(self.list_error::<K>(&error))),
             };
+
             for object in page.items {
                 let times = (K::group(&()) == fencedlock_core::api::GROUP)
                     .then(|| StatusTimes::of(&object));
@@ -267,6 +274,7 @@ impl ClusterReader {
                 }
                 bar.inc(1);
             }
+
             match page.metadata.continue_.filter(|token| !token.is_empty()) {
                 Some(token) => pages = pages.continue_token(&token),
                 None => return Ok(all),
@@ -331,6 +339,7 @@ impl ClusterReader {
             || "in all namespaces".to_owned(),
             |namespace| format!("in namespace {namespace}"),
         );
+
         match error {
             kube::Error::Api(status) if status.code == 404 => {
                 format!(

@@ -63,6 +63,7 @@ impl AuditConfig {
             path: path.to_owned(),
             message: error.to_string(),
         };
+
         let text = match fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) if explicit.is_none() && error.kind() == io::ErrorKind::NotFound => {
@@ -80,12 +81,14 @@ impl AuditConfig {
             }
             Err(error) => return Err(failed(&error)),
         };
+
         if text
             .lines()
             .all(|line| line.trim().is_empty() || line.trim_start().starts_with('#'))
         {
             return Ok(Self::default());
         }
+
         let options = fencedlock_core::util::yaml::options(serde_saphyr::DuplicateKeyPolicy::Error);
         let config: Self = serde_saphyr::from_str_with_options(&text, options)
             .map_err(|error| failed(&error.without_snippet()))?;
@@ -109,6 +112,7 @@ impl AuditConfig {
                 "namespace: {invalid:?} is not a namespace: use at most 63 of a-z, 0-9 and '-'"
             ))
         };
+
         let chart = |ChartSettings {
                          path,
                          values,
@@ -126,6 +130,7 @@ impl AuditConfig {
                 ))
             }
         };
+
         let unknown = self
             .severities
             .keys()
@@ -135,6 +140,7 @@ impl AuditConfig {
                 "severities: unknown rule {id:?}: list the rules with fencedlock audit --explain"
             )
         });
+
         let charts = self
             .charts
             .iter()
@@ -145,6 +151,7 @@ impl AuditConfig {
             .iter()
             .enumerate()
             .filter_map(|(index, entry)| Some(format!("wrappers[{index}].{}", entry.problem()?)));
+
         unknown
             .into_iter()
             .chain(namespace(&self.namespace))

@@ -47,6 +47,7 @@ impl Destination {
             ),
             _ => return None,
         };
+
         let namespace = namespace
             .as_str()
             .filter(|namespace| is_dns_label(namespace))?;
@@ -88,6 +89,7 @@ impl Extracted {
             text,
             mentions_fencedlock: mentions_fencedlock(text),
         };
+
         match &chunk.content {
             ChunkContent::Document(text) => extracted.add_document(&document(text), namespace),
             ChunkContent::TooLarge(head, message) if document(head).may_be_a_manifest() => {
@@ -116,6 +118,7 @@ impl Extracted {
             }
             ChunkContent::OtherFile(_) => {}
         }
+
         extracted
     }
 
@@ -150,11 +153,13 @@ impl Extracted {
     ) {
         self.has_objects |= value.get("apiVersion").is_some() && value.get("kind").is_some();
         self.add_deployment(value, place);
+
         let item = read::extract(value, place, namespace);
         if let Some(AuditItem::Lock(lock)) = &item {
             self.site_declarations
                 .extend(SiteDeclaration::read(&lock.id, place, value));
         }
+
         if let Some(item) = item {
             self.items.push(item);
         } else if let Some(finding) = unrendered::rendered_later(value) {
@@ -184,10 +189,12 @@ impl Extracted {
             text,
             mentions_fencedlock,
         } = *document;
+
         let is_patch = chunk.origin.is_patch;
         if is_patch && !mentions_fencedlock || !document.is_worth_parsing() {
             return;
         }
+
         for parsed in manifests::parse(text, chunk.line) {
             let (line, finding) = match parsed {
                 Parsed::Object(line, value) => {
@@ -204,6 +211,7 @@ impl Extracted {
                 self.report(chunk.file.clone(), line, finding);
             }
         }
+
         if is_patch {
             self.items.retain(is_complete);
             self.report(
@@ -261,6 +269,7 @@ impl Document<'_> {
                 .is_none()
                 .then_some(nested)
         });
+
         if finding.is_none() {
             extracted.add_object(value, &location(self.chunk, line), namespace);
         } else {
@@ -279,6 +288,7 @@ impl Document<'_> {
                 "the document is not an object: write one manifest per document",
             ));
         }
+
         // "Error: …" from the previous command in a pipeline parses as a mapping.
         if self.chunk.origin.is_explicit && value.is_object() && value.get("kind").is_none() {
             let finding = unreadable(
@@ -288,10 +298,12 @@ impl Document<'_> {
             let is_error = self.mentions_fencedlock || &*self.chunk.file == "-";
             return Some(cap_unless(is_error, Severity::Warning, finding));
         }
+
         // An Ansible playbook is a list of tasks, and its module `k8s` takes a manifest.
         if value.is_array() && self.has("k8s:") && looks_like_a_manifest(self.text) {
             return Some(unrendered::template());
         }
+
         // A kustomization that does not name its patch targets may still patch a lock.
         unrendered::is_patching_kustomization(value, &self.chunk.file).then(|| {
             cap_unless(

@@ -70,6 +70,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
         },
         hidden_directories: true,
     };
+
     let process = |chunk: Chunk| {
         let extracted = match &chunk.content {
             ChunkContent::OtherFile(path) => other_files::read(&chunk, path, options.patterns),
@@ -85,6 +86,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
         };
         (chunk.file, chunk.origin, extracted)
     };
+
     let mut gathered = Gathered::default();
     manifests::read(paths, selection, process, |(name, origin, extracted)| {
         gathered.add(name, origin, extracted);
@@ -98,6 +100,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
         discovered,
         mut survey,
     } = gathered;
+
     let directories: Vec<_> = paths
         .iter()
         .map(Path::new)
@@ -110,6 +113,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
         &namespace,
         &options.render,
     )?;
+
     for environment in &mut rendered {
         survey.read.charts += usize::from(environment.built == Some(UnreadKind::Chart));
         survey.read.kustomizations +=
@@ -124,9 +128,11 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     survey
         .skipped
         .extend(discovered.unread_deployments(&directories));
+
     survey.has_directories = !directories.is_empty();
     survey.read.manifest_files = manifest_files.len();
     survey.read.source_files = scans.len();
+
     if let Some(patterns) = options.patterns {
         let locks = source::resolve(&scans, &dependencies, patterns);
         (
@@ -138,6 +144,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
         survey.entry_findings = locks.unmatched_settings;
     }
     drop(scans);
+
     let ambiguous = SiteDeclaration::apply(&site_declarations, &mut survey.sites);
     survey.entry_findings.extend(ambiguous);
     Ok((assemble(files, rendered), survey))
@@ -147,11 +154,13 @@ impl Gathered {
     fn add(&mut self, name: Arc<str>, origin: FileOrigin, extracted: Extracted) {
         self.scans.extend(extracted.scan);
         self.dependencies.extend(extracted.dependencies);
+
         let is_test = extracted
             .skipped
             .iter()
             .any(|unread| unread.kind == UnreadKind::TestFile);
         self.survey.read.skipped_tests += usize::from(is_test || extracted.is_in_test_directory);
+
         self.site_declarations.extend(extracted.site_declarations);
         self.discovered.charts.extend(extracted.chart);
         self.discovered
@@ -164,6 +173,7 @@ impl Gathered {
         self.survey.skipped.extend(extracted.skipped);
         self.manifest_files
             .extend(extracted.has_objects.then(|| name.clone()));
+
         match self.files.last_mut() {
             Some(file) if file.name == name => file.items.extend(extracted.items),
             _ if extracted.items.is_empty() => {}
@@ -186,6 +196,7 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
         as_written: Vec::new(),
     };
     let has_environments = !rendered.is_empty() || files.iter().any(|file| file.origin.is_hidden);
+
     // For each file of a kustomization, whether all of those that use it were built.
     let mut is_built: HashMap<&Path, bool> = HashMap::new();
     for environment in &rendered {
@@ -193,6 +204,7 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
             *is_built.entry(file).or_insert(true) &= environment.built.is_some();
         }
     }
+
     for WrittenFile {
         name,
         origin,
@@ -202,6 +214,7 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
         if has_environments && !origin.is_hidden {
             project.as_written.extend_from_slice(&items);
         }
+
         let canonical = (!is_built.is_empty())
             .then(|| fs::canonicalize(&*name).ok())
             .flatten();
@@ -212,6 +225,7 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
                     .any(|file| Path::new(&*name).ends_with(file));
             items.retain(|item| remains_after_rendering(item, is_applied, is_built));
         }
+
         let name = origin.is_hidden.then(|| hidden_directory(&name));
         match project
             .environments
@@ -222,6 +236,7 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
             None => project.environments.push(Environment { name, items }),
         }
     }
+
     let environment = |Rendered {
                            name, extracted, ..
                        }| Environment {
@@ -231,6 +246,7 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
     project
         .environments
         .extend(rendered.into_iter().map(environment));
+
     project
 }
 

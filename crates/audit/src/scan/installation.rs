@@ -43,6 +43,7 @@ async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> 
         .iter()
         .map(|dated| OperatorLease::new(&dated.lease, dated.expired_at()))
         .collect();
+
     let expired = leases.iter().filter(|dated| dated.expired_at().is_some());
     for home in expired
         .filter_map(|dated| dated.lease.namespace())
@@ -50,6 +51,7 @@ async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> 
     {
         let api = Api::<Deployment>::namespaced(client.clone(), &home);
         let params = ListParams::default().labels(heartbeat::DEPLOYMENT_SELECTOR);
+
         // A team may not list them, but a chart without a heartbeat does not let it read that either.
         let Ok(deployments) = listed("deployments", api.list(&params)).await else {
             continue;
@@ -59,6 +61,7 @@ async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> 
             operators.extend(earlier.map(OperatorLease::of_deployment));
         }
     }
+
     Ok(operators)
 }
 
@@ -69,6 +72,7 @@ async fn readable_leases(client: &Client) -> kube::Result<Vec<DatedLease>> {
         Err(kube::Error::Api(status)) if status.code == 403 => kube::Error::Api(status),
         result => return result,
     };
+
     let mut leases = Vec::new();
     for name in heartbeat_names(client).await.unwrap_or_default() {
         let params = ListParams::default()
@@ -76,6 +80,7 @@ async fn readable_leases(client: &Client) -> kube::Result<Vec<DatedLease>> {
             .fields(&format!("metadata.name={name}"));
         leases.extend(DatedLease::list_with(&api, &params).await?);
     }
+
     if leases.is_empty() {
         Err(forbidden)
     } else {
@@ -92,8 +97,10 @@ async fn heartbeat_names(client: &Client) -> kube::Result<BTreeSet<String>> {
         spec,
         ..SelfSubjectRulesReview::default()
     };
+
     let api = Api::<SelfSubjectRulesReview>::all(client.clone());
     let status = api.create(&PostParams::default(), &review).await?.status;
+
     let rules = status.into_iter().flat_map(|status| status.resource_rules);
     let listable = rules.filter(|rule| rule.verbs.iter().any(|verb| verb == "list"));
     let names = listable.filter_map(|rule| rule.resource_names).flatten();
@@ -112,6 +119,7 @@ async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> Gu
         if unread.is_empty() {
             return objects;
         }
+
         let reads = stream::iter(unread).map(|(kind, name)| async move {
             let found = named(client, kind, &name).await;
             ((kind, name), found)
@@ -135,6 +143,7 @@ async fn named(client: &Client, kind: PartKind, name: &str) -> Result<Vec<Value>
         PartKind::Role => ApiResource::erase::<Role>(&()),
         PartKind::RoleBinding => ApiResource::erase::<RoleBinding>(&()),
     };
+
     let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
     let params = ListParams::default().fields(&format!("metadata.name={name}"));
     Ok(listed(&resource.plural, api.list(&params))

@@ -38,6 +38,7 @@ pub(crate) async fn read(
         };
         format!("guards that have lost their boundary or lock were not looked for: {cause}")
     })?;
+
     let mut entries = Vec::new();
     for record in records {
         let home = record.namespace().unwrap_or_default();
@@ -50,6 +51,7 @@ pub(crate) async fn read(
             guards.filter(|guard| namespace.is_none_or(|namespace| guard.namespace == namespace));
         entries.extend(in_scope.map(|guard| (guard, home.clone())));
     }
+
     Ok(entries)
 }
 
@@ -98,6 +100,7 @@ impl Existing {
             } else {
                 Missing::Lock
             };
+
         Some(AuditItem::Wrong(Box::new(LocatedFinding {
             object: ObjectId {
                 kind: "WriteBoundary".into(),

@@ -44,6 +44,7 @@ pub(super) fn is_template(path: &Path, origin: FileOrigin) -> bool {
         path.extension()
             .is_some_and(|extension| known.iter().any(|known| extension == *known))
     };
+
     // Documentation can quote a manifest, as in `README.md.gotmpl`.
     let is_prose = || {
         has_extension(
@@ -51,6 +52,7 @@ pub(super) fn is_template(path: &Path, origin: FileOrigin) -> bool {
             &["md", "rst", "adoc", "html", "txt"],
         )
     };
+
     !origin.is_explicit && has_extension(path, TEMPLATE_EXTENSIONS) && !is_prose()
         || is_archive(path)
 }
@@ -101,6 +103,7 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
         }
         return extracted;
     }
+
     let mut text = Vec::new();
     let loaded = File::open(path).and_then(|file| {
         text.reserve(
@@ -108,6 +111,7 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
         );
         file.take(MAX_BYTES + 1).read_to_end(&mut text)
     });
+
     let is_template = is_template(path, chunk.origin);
     if let Err(error) = loaded {
         let kind = if is_template {
@@ -130,6 +134,7 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
             Err((kind, reason)) => extracted.skip(chunk, kind, reason),
         }
     }
+
     extracted
 }
 
@@ -148,9 +153,11 @@ fn search(
             return unread(format!("the audit has no patterns for {name}"));
         }
     };
+
     if text.len() as u64 > MAX_BYTES {
         return unread(limits::too_large("source file", MAX_BYTES));
     }
+
     let text = source::decode(text);
     if source::is_minified(language, &text) {
         unread("it is minified: audit the source code that it was built from".to_owned())

@@ -47,11 +47,13 @@ async fn read(
         .and_then(|lease| lease.pod_namespace.clone())
         .or_else(|| lock.namespace())
         .unwrap_or_default();
+
     let status = lock.status.as_ref();
     let grant = status.and_then(|status| status.grant.as_ref());
     let term = &grant
         .ok_or("the lock has no owner: start the controller")?
         .term;
+
     let api = Api::<Pod>::namespaced(client.clone(), &namespace);
     let running = format!(
         "spec.serviceAccountName={},status.phase!=Succeeded,status.phase!=Failed",
@@ -65,8 +67,10 @@ async fn read(
                 apiserver::error_message(&error)
             )
         })?;
+
     let owner = pods.iter().find(|pod| pod.metadata.uid == term.pod_uid);
     let owner = owner.ok_or("the owner's pod is not running: wait until another pod leads")?;
+
     // The log of a former owner has its writes between its election and its grant.
     let has_led = |pod: &Pod| {
         let mut former = status.iter().flat_map(|status| &status.recent_owners);
@@ -76,6 +80,7 @@ async fn read(
     let standbys = pods
         .iter()
         .filter(|pod| !has_led(pod) && pod.metadata.deletion_timestamp.is_none());
+
     let images: Vec<_> = owner
         .spec
         .iter()
@@ -83,6 +88,7 @@ async fn read(
         .filter_map(|container| container.image.clone())
         .collect();
     let controllers = catalog().controllers(&images, lease.map(|lease| lease.name.as_str()));
+
     Ok(Trial {
         missing_exceptions: controllers
             .iter()
@@ -110,6 +116,7 @@ async fn logs(api: &Api<Pod>, pod: &Pod) -> PodLog {
                 .as_ref()
                 .is_some_and(|state| state.waiting.is_none())
     };
+
     let statuses = pod.status.iter().flat_map(|status| {
         status
             .init_container_statuses
@@ -120,6 +127,7 @@ async fn logs(api: &Api<Pod>, pod: &Pod) -> PodLog {
         .flatten()
         .filter(has_started)
         .map(|container| log(api, &name, container));
+
     let containers = try_join_all(reads).await;
     PodLog { name, containers }
 }
@@ -143,12 +151,14 @@ async fn log(
                 .or_else(|| state.terminated.as_ref()?.started_at.as_ref())
                 .map(|at| at.0)
         });
+
     let params = LogParams {
         container: Some(container.name.clone()),
         timestamps: true,
         limit_bytes: Some(MAX_LOG_BYTES),
         ..LogParams::default()
     };
+
     match tokio::time::timeout(LOG_TIMEOUT, api.logs(pod, &params)).await {
         Ok(Ok(text)) => Ok(ContainerLog::parse(&text, started)),
         Ok(Err(error)) => Err(apiserver::error_message(&error)),

@@ -68,12 +68,14 @@ pub(super) fn rendered_later(value: &Value) -> Option<AuditFinding> {
             .and_then(Value::as_str)
             .unwrap_or_default()
     };
+
     let group = text("/apiVersion").split('/').next().unwrap_or_default();
     let is_chart = |source| {
         Release::argo_chart(source)
             .or_else(|| source.get("helm"))
             .is_some()
     };
+
     let (contents, command) = match (group, text("/kind")) {
         ("helm.toolkit.fluxcd.io", "HelmRelease") | ("helm.cattle.io", "HelmChart") => (
             "the chart that it installs",
@@ -103,6 +105,7 @@ pub(super) fn rendered_later(value: &Value) -> Option<AuditFinding> {
         }
         _ => return None,
     };
+
     let message = format!(
         "{contents} may use locks, which this audit cannot see: audit the output of {command}"
     );
@@ -114,6 +117,7 @@ pub(super) fn deployed_paths(value: &Value) -> Vec<&str> {
     let group = value["apiVersion"]
         .as_str()
         .and_then(|version| version.split('/').next());
+
     match (group, value["kind"].as_str()) {
         (Some("kustomize.toolkit.fluxcd.io"), Some("Kustomization")) => {
             vec![value["spec"]["path"].as_str().unwrap_or(".")]
@@ -138,6 +142,7 @@ pub(super) fn is_patching_kustomization(value: &Value, file: &str) -> bool {
         "replicas",
         "configMapGenerator",
     ];
+
     let is_kustomization = value.get("kind").map_or_else(
         || {
             KUSTOMIZATION_FILES
@@ -146,6 +151,7 @@ pub(super) fn is_patching_kustomization(value: &Value, file: &str) -> bool {
         },
         |kind| kind == "Kustomization" || kind == "Component",
     );
+
     let has = |value: &Value| FIELDS.iter().any(|field| value.get(field).is_some());
     is_kustomization && (has(value) || value.get("spec").is_some_and(has))
 }

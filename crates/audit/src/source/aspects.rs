@@ -22,9 +22,11 @@ impl Codebase<'_> {
         if text.language.family() != Language::Java {
             return None;
         }
+
         if let Some((start, annotation)) = text.pointcut() {
             return (*start < at).then_some(annotation.as_str());
         }
+
         let uses = |word: &str| text.occurrences(word.as_bytes()).next().is_some();
         let aspects = self.files_with(file, INTERCEPTED_CALLS.into_iter().find(|call| uses(call))?);
         let pointcuts = aspects
@@ -48,6 +50,7 @@ impl SourceText<'_> {
         static POINTCUT: LazyRegex = LazyLock::new(|| compile(r"@annotation\((?:\w+\.)*(\w+)\)"));
         let found = POINTCUT.as_ref()?.captures(&self.code)?.get(1)?;
         let name = found.as_bytes();
+
         // The pointcut names the annotation's type, or a parameter of that type.
         let mut types = self
             .occurrences(name)
@@ -55,10 +58,12 @@ impl SourceText<'_> {
                 [b':', b' ', ..] => at + name.len() + 2..self.word_end(at + name.len() + 2),
                 _ => self.word_before(at.saturating_sub(1)),
             });
+
         let is_type = |name: &[u8]| name.first().is_some_and(u8::is_ascii_uppercase);
         let declared = types
             .find(|name| is_type(&self.bare[name.clone()]))
             .filter(|_| !is_type(name));
+
         Some((
             found.start(),
             declared.map_or_else(|| lossy(name), |name| self.text(name)),

@@ -57,8 +57,10 @@ impl Helper {
                 .filter(|file| self.may_be_used_in(codebase, *file))
                 .collect()
         };
+
         let only_own =
             only_nearby && codebase.definitions_in(self.file, &self.name).len() > MAX_NAMESAKES;
+
         let mut callers = Vec::new();
         for file in files {
             let text = codebase.text(file);
@@ -69,6 +71,7 @@ impl Helper {
                 if is_recursive && self.usage != Usage::Annotation {
                     continue;
                 }
+
                 callers.extend(match self.usage {
                     Usage::Call | Usage::Query => self.call(codebase, file, name),
                     Usage::Construction => {
@@ -86,6 +89,7 @@ impl Helper {
                 });
             }
         }
+
         callers
     }
 
@@ -97,6 +101,7 @@ impl Helper {
                 .occurrences(self.name.as_bytes())
                 .collect();
         }
+
         let uses = codebase.uses(file, &self.name);
         let own = self
             .owner
@@ -108,6 +113,7 @@ impl Helper {
         } else {
             uses.others.as_slice()
         };
+
         own.into_iter().flatten().chain(others).copied().collect()
     }
 
@@ -141,9 +147,11 @@ impl Helper {
                     .trim_ascii()
                     .is_empty()
                 && !text.bare[..name.start].ends_with(b":");
+
         let arguments = text
             .argument_list(name.end)
             .or_else(|| is_bare.then_some(name.end..name.end))?;
+
         let mut required = self
             .function
             .parameters
@@ -157,6 +165,7 @@ impl Helper {
         {
             return None;
         }
+
         let receiver = text
             .receiver(name.start)
             .map(|receiver| text.text(receiver));
@@ -170,6 +179,7 @@ impl Helper {
             ) => self.unqualified(codebase, file, name.start, true)?,
             Some(receiver) => self.qualified(codebase, file, receiver)?,
         };
+
         Some(Caller {
             file,
             end: name.end,
@@ -192,14 +202,17 @@ impl Helper {
             let is_local = file == self.file && text.scope(self.function.at).definitions.len() > 1;
             return is_local.then_some(CallEvidence::Declaration);
         }
+
         if file == self.file {
             let is_same_type = self.owner.is_none() || text.scope(at).owner == self.owner;
             return (is_same_type || names::is_distinctive(&self.name))
                 .then_some(CallEvidence::Declaration);
         }
+
         if !codebase.definitions_in(file, &self.name).is_empty() {
             return None;
         }
+
         let is_imported = match &self.owner {
             Some(owner) => {
                 let header = text.text(text.scope(at).owner_line);
@@ -213,6 +226,7 @@ impl Helper {
             }
             None => !has_this && codebase.mentions(file, codebase.module(self.file)),
         };
+
         is_imported
             .then_some(CallEvidence::Declaration)
             .or_else(|| self.by_name(codebase, file))
@@ -229,6 +243,7 @@ impl Helper {
                 r"\b(?:sync|threading|asyncio|multiprocessing)\.|Reentrant|Semaphore|Striped|AsyncLock|RwLock|(?i:file_?lock|\bflock)",
             )
         });
+
         let is_module = self.owner.is_none()
             || !matches!(codebase.text(file).language, Language::Go | Language::Rust);
         let module = is_module.then(|| codebase.module(self.file));
@@ -242,6 +257,7 @@ impl Helper {
             .map(type_name)
             .filter(|name| !name.is_empty())
             .collect();
+
         let is_own = |word: &str| {
             let name = type_name(word);
             types.iter().any(|own| {
@@ -252,9 +268,11 @@ impl Helper {
                         .any(|verb| name.strip_prefix(verb) == Some(own))
             })
         };
+
         if is_own(receiver) && names::words(receiver).len() > 1 {
             return Some(CallEvidence::Declaration);
         }
+
         let declared = codebase.declared_as(file, receiver);
         // Another type can have a mutex in a field with the same name.
         let has_own_type = declared
@@ -263,6 +281,7 @@ impl Helper {
         if is_match(&IN_PROCESS, &declared) && !has_own_type {
             return None;
         }
+
         if is_own(receiver)
             || declared
                 .split(|c: char| !c.is_ascii_alphanumeric())
@@ -273,6 +292,7 @@ impl Helper {
         if self.has_other_type(codebase, file, receiver, &declared) {
             return None;
         }
+
         // An interface hides the helper's type, but is named after locks too.
         let is_service = |name: &str| {
             names::mentions_lock(name)
@@ -283,6 +303,7 @@ impl Helper {
             || declared
                 .split(|c: char| !c.is_ascii_alphanumeric())
                 .any(is_service);
+
         let is_about_locks = names::mentions_lock(&self.name)
             || self.owner.as_deref().is_some_and(names::mentions_lock);
         (is_service && is_about_locks && self.owner.is_some())
@@ -308,12 +329,14 @@ impl Helper {
             owners.sort_unstable();
             owners.into()
         });
+
         let is_other = |word: &str| {
             self.owner.as_deref() != Some(word)
                 && owners
                     .binary_search(&(type_name(word), word.to_owned()))
                     .is_ok()
         };
+
         let named = type_name(receiver);
         owners
             .binary_search_by(|(plain, _)| plain.cmp(&named))
@@ -338,6 +361,7 @@ impl Helper {
                         .all(|other| other.file == self.file)
                 }
         };
+
         (names::is_distinctive(&self.name) || is_unique()).then_some(CallEvidence::Name)
     }
 }
@@ -396,6 +420,7 @@ impl SourceText<'_> {
                 .map_or(0, |space| space + 1);
             (!needs_new || before[..qualifier].ends_with(b"new ")).then_some(name.end)?
         };
+
         self.argument_list(end)
             .filter(|_| !self.is_declaration(&self.word_before(end)))
             .map(|arguments| (end, arguments))

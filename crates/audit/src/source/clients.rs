@@ -96,11 +96,13 @@ impl StoreClients {
                 .build()
                 .ok()
         });
+
         let found = SET
             .iter()
             .flat_map(|set| set.matches(name))
             .map(|index| Self::of(NAMES[index].0));
         let found = found.fold(Self::default(), Self::and);
+
         // The name of Python's `mysqlclient` contains that of .NET's client for SQL Server.
         if found.has(Client::MySql) {
             found.without(Self::of(Client::SqlServer))
@@ -119,6 +121,7 @@ impl StoreClients {
                 r#"|boto3\.\w+\(["']\w+|\b(?:requests|http)\.(?:[pP]ost|NewRequest)\(|\.publish\("#,
             ))
         });
+
         let is_code = |at: usize| {
             let before = &text[at.saturating_sub(200)..at];
             let before = before
@@ -131,6 +134,7 @@ impl StoreClients {
                     .iter()
                     .any(|mark| memchr::memmem::find(before, mark).is_some())
         };
+
         let uses = USE
             .iter()
             .flat_map(|pattern| pattern.find_iter(text))
@@ -192,6 +196,7 @@ impl StoreClients {
         } else {
             own.without(store)
         };
+
         // A file that imports a supported driver does not go through the project's other ones.
         let drivers = Self::of(Client::Prisma).and(Self::of(Client::OtherDriver));
         let project = if own.has(Client::SupportedDriver) {
@@ -199,6 +204,7 @@ impl StoreClients {
         } else {
             project
         };
+
         own.within(project).within(store)
     }
 

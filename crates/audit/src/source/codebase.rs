@@ -178,6 +178,7 @@ impl<'a> Codebase<'a> {
                 .iter()
                 .filter_map(|own| own.owner.as_deref())
                 .collect();
+
             let mut uses = Uses::default();
             for at in text
                 .occurrences(name.as_bytes())
@@ -193,6 +194,7 @@ impl<'a> Codebase<'a> {
                     None => uses.others.push(at),
                 }
             }
+
             Rc::new(uses)
         })
     }
@@ -203,6 +205,7 @@ impl<'a> Codebase<'a> {
             text.defined_function(text.line_start(*at)..text.line_end(*at))
                 .is_some_and(|name| name.start == *at)
         };
+
         let definition = |at| Definition {
             file,
             owner: text.scope(at).owner,
@@ -212,6 +215,7 @@ impl<'a> Codebase<'a> {
             let body = text.bare[definition.function.body.clone()].trim_ascii();
             text.language == Language::Ruby || body.iter().any(|byte| b"\n{=".contains(byte))
         };
+
         text.occurrences(name.as_bytes())
             .filter(defines)
             .map(definition)

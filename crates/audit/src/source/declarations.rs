@@ -14,6 +14,7 @@ impl SourceText<'_> {
     pub(super) fn expression(&self, from: usize) -> Range<usize> {
         let start = self.bare.len() - self.bare[from..].trim_ascii_start().len();
         let mut at = start;
+
         while at - start < MAX_DISTANCE
             && let Some(byte) = self.bare.get(at)
         {
@@ -32,6 +33,7 @@ impl SourceText<'_> {
             }
             at += 1;
         }
+
         start..start + self.bare[start..at].trim_ascii_end().len()
     }
 
@@ -49,6 +51,7 @@ impl SourceText<'_> {
         } else {
             &ASSIGNMENT
         };
+
         let found = pattern.as_ref()?.find(rest)?;
 
         Some(self.expression(end + found.end() - 1)).filter(|value| !value.is_empty())
@@ -60,6 +63,7 @@ impl SourceText<'_> {
             LazyLock::new(|| compile(r"\b([A-Z][\w.\\]*(?:<.*>)?)\??\s+\$?\z"));
         static AFTER: LazyRegex = LazyLock::new(|| compile(r"\A[?!]?: *([\w.:<>\[\]&' |]+)"));
         static GO: LazyRegex = LazyLock::new(|| compile(r"\A +\*?([\w.]+)"));
+
         let after = &self.code[name.end..self.line_end(name.end)];
         let (pattern, text) = match self.language {
             Language::Java | Language::CSharp | Language::Php => {
@@ -69,6 +73,7 @@ impl SourceText<'_> {
             Language::Go => (&GO, after),
             _ => (&AFTER, after),
         };
+
         Some(lossy(pattern.as_ref()?.captures(text)?.get(1)?.as_bytes()))
     }
 
@@ -77,11 +82,13 @@ impl SourceText<'_> {
         let end = at + length;
         let head =
             |range: Range<usize>| lossy(&self.bare[range.start..range.end.min(range.start + 120)]);
+
         let line = self.line_start(at)..self.line_end(end);
         if self.defined_function(line.clone()) == Some(at..end) {
             let body = self.function(&(at..end)).body;
             return vec![head(line.start..body.end)];
         }
+
         // The arguments of a constructor say nothing about its type.
         let value = self.assigned_value(end).map(head);
         let value = value.map(|value| {
@@ -91,9 +98,11 @@ impl SourceText<'_> {
                 .unwrap_or_default()
                 .to_owned()
         });
+
         let entered = self.bare[line.start..at]
             .ends_with(b" as ")
             .then(|| head(line.start..at));
+
         [self.declared_type(at..end), value, entered]
             .into_iter()
             .flatten()

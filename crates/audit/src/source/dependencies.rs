@@ -88,6 +88,7 @@ fn format_of(path: &Path) -> Option<usize> {
     } else {
         name
     };
+
     FORMATS
         .iter()
         .position(|(endings, ..)| endings.iter().any(|ending| name.ends_with(ending)))
@@ -103,9 +104,11 @@ impl DependencyFile {
     pub(crate) fn read(name: &Arc<str>, text: &[u8], first_line: u32) -> Option<Self> {
         static COMPILED: [OnceLock<Option<Regex>>; FORMATS.len()] =
             [const { OnceLock::new() }; FORMATS.len()];
+
         let format = format_of(Path::new(&**name))?;
         let (_, language, pattern) = FORMATS[format];
         let pattern = COMPILED[format].get_or_init(|| compile(pattern)).as_ref()?;
+
         let sections = DEVELOPMENT
             .iter()
             .flat_map(|section| section.find_iter(text));
@@ -116,6 +119,7 @@ impl DependencyFile {
                 .get(next)
                 .is_some_and(|section| section.start <= at)
         };
+
         let (mut dependencies, mut development, mut start) = (Vec::new(), Vec::new(), 0);
         for (line, text) in (first_line..).zip(text.split(|byte| *byte == b'\n')) {
             let names = pattern
@@ -131,6 +135,7 @@ impl DependencyFile {
             }
             start += text.len() + 1;
         }
+
         Some(Self {
             name: name.clone(),
             language,

@@ -38,6 +38,7 @@ impl<'a> LockIndex<'a> {
             aliases: HashMap::new(),
             calls: HashMap::new(),
         };
+
         for site in sites {
             index.identities.insert(&site.id);
             let store = &site.api.store;
@@ -58,6 +59,7 @@ impl<'a> LockIndex<'a> {
             for alias in aliases {
                 index.aliases.entry(alias).or_default().insert(&site.id);
             }
+
             for call in [&site.own].into_iter().chain(&site.origin) {
                 let file = identity::file_name(&call.file);
                 let names: BTreeSet<_> = [&site.name, &call.label, &call.function]
@@ -72,6 +74,7 @@ impl<'a> LockIndex<'a> {
                 }
             }
         }
+
         index
     }
 
@@ -95,6 +98,7 @@ impl<'a> LockIndex<'a> {
         if !found.is_empty() {
             return found;
         }
+
         let (file, name) = entry.split_once('#').unwrap_or((entry, ""));
         // A suffix matches, so that the result does not depend on the audit's working directory.
         let file = file.trim_start_matches("./");
@@ -107,11 +111,13 @@ impl<'a> LockIndex<'a> {
             .filter(|(call, _)| Path::new(&*call.file).ends_with(file))
             .map(|(_, site)| *site)
             .collect();
+
         // The name of a lock leaves no doubt, even if a function has it too.
         let has_name = |site: &&LockSite| site.has_name() && site.name.as_deref() == Some(name);
         if sites.iter().any(has_name) {
             sites.retain(has_name);
         }
+
         sites.into_iter().map(|site| site.id.as_str()).collect()
     }
 }
@@ -161,6 +167,7 @@ impl SiteDeclaration {
         if declarations.is_empty() || sites.is_empty() {
             return Vec::new();
         }
+
         let index = LockIndex::new(sites);
         let (mut declared, mut findings, mut reported) =
             (HashMap::new(), Vec::new(), HashSet::new());
@@ -176,6 +183,7 @@ impl SiteDeclaration {
                     .entry(identity::named("Lease", lease))
                     .or_insert(lock);
             }
+
             for entry in entries
                 .split(',')
                 .map(str::trim)
@@ -201,9 +209,11 @@ impl SiteDeclaration {
                 }
             }
         }
+
         for site in sites {
             site.declared_by = declared.get(&site.id).copied().cloned();
         }
+
         findings
     }
 }

@@ -97,6 +97,7 @@ fn from_text(text: &str) -> Option<Expiry> {
         text.find(|c: char| !c.is_ascii_digit())
             .unwrap_or(text.len()),
     );
+
     let units = [
         ("ms", MILLISECOND),
         ("s", SECOND),
@@ -109,6 +110,7 @@ fn from_text(text: &str) -> Option<Expiry> {
     } else {
         Some(units.iter().find(|(name, _)| *name == unit)?.1)
     };
+
     Some(Expiry {
         number: number.parse().ok()?,
         unit,
@@ -160,6 +162,7 @@ impl Codebase<'_> {
                 r#"(?i)\b(?:(px|lockDuration|lockLifetime)|ex|expires_in|unique_for|lock_ttl|WithExpiry)["']?\s*(?:=>|[=:,(])"#,
             )
         });
+
         let text = self.text(file);
         let option = OPTION
             .as_ref()?
@@ -172,6 +175,7 @@ impl Codebase<'_> {
                 };
                 Some((text.expression(arguments.start + found.get(0)?.end()), unit))
             });
+
         let (value, default_unit) = option
             .or_else(|| Some((text.argument(arguments, &pattern.seconds)?, SECOND)))
             .or_else(|| {
@@ -181,6 +185,7 @@ impl Codebase<'_> {
                 ))
             })
             .or_else(|| Some((text.lease_time(arguments.end)?, SECOND)))?;
+
         Some(Expiry {
             default_unit: Some(default_unit),
             ..self.product(file, text.with_unit(value), MAX_DEPTH)?
@@ -196,6 +201,7 @@ impl Codebase<'_> {
         arguments: &Range<usize>,
     ) -> Option<Expiry> {
         let text = self.text(file);
+
         let passed = |is_wanted: &dyn Fn(&str) -> bool| {
             helper
                 .parameters
@@ -204,6 +210,7 @@ impl Codebase<'_> {
                 .find_map(|own| text.argument_for(arguments, own))
         };
         let value = |argument| self.product(file, text.with_unit(argument), MAX_DEPTH);
+
         let Some(inner) = inner else {
             let is_expiry = |name: &str| {
                 names::has_any(
@@ -213,6 +220,7 @@ impl Codebase<'_> {
             };
             return value(passed(&is_expiry)?);
         };
+
         let is_own =
             |(name, _): &&(String, _)| helper.parameters.iter().any(|own| own.name == *name);
         let Some((parameter, default)) = inner.parameter.as_ref().filter(is_own) else {
@@ -243,6 +251,7 @@ impl Codebase<'_> {
             "int64",
             "new",
         ];
+
         let code = &self.text(file).code[range.clone()];
         let mut factors = Vec::new();
         for token in TOKEN.as_ref()?.captures_iter(code) {
@@ -287,6 +296,7 @@ impl Codebase<'_> {
                 from_text(&group(3)?)?
             });
         }
+
         let first = factors.pop()?;
         factors.into_iter().try_fold(first, Expiry::times)
     }
@@ -294,6 +304,7 @@ impl Codebase<'_> {
     fn variable(&self, file: FileId, at: usize, path: &str, depth: u8) -> Option<Expiry> {
         let (text, reference) = (self.text(file), Reference::parse(path)?);
         let (name, functions) = (reference.name, text.functions_around(at));
+
         if reference.is_plain() {
             if let Some(value) = text.local_value(&functions, at, name) {
                 return self.product(file, value, depth);
@@ -315,6 +326,7 @@ impl Codebase<'_> {
                 });
             }
         }
+
         let mut values: Vec<_> = self
             .own_values(file, at, &reference)
             .into_iter()
@@ -323,6 +335,7 @@ impl Codebase<'_> {
         if values.is_empty() {
             values = self.other_values(file, at, &reference);
         }
+
         let [(file, value)] = &values[..] else {
             return None;
         };

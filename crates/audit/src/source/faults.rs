@@ -123,6 +123,7 @@ impl<'a> Faults<'a> {
                 r"|\ASecureRandom\.",
             ))
         });
+
         let is_random =
             |part: &Part| matches!(part, Part::Variable { shown, .. } if is_match(&RANDOM, shown));
         if name.is_specific() && name.0.iter().any(is_random) {
@@ -131,6 +132,7 @@ impl<'a> Faults<'a> {
                     .to_owned(),
             );
         }
+
         let store = self
             .configured_store(library, projects)
             .or_else(|| self.receiver_store(library))?;
@@ -143,6 +145,7 @@ impl<'a> Faults<'a> {
     fn configured_store(&self, call: &Call, projects: &ProjectClients) -> Option<String> {
         let files = self.codebase.files;
         let FileScan { name, language, .. } = &files[call.file];
+
         let applies = |setting: &Setting| {
             setting.language == language.family()
                 && setting.library.map_or_else(
@@ -151,6 +154,7 @@ impl<'a> Faults<'a> {
                 )
         };
         let index = SETTINGS.iter().position(applies)?;
+
         let is_own = |other: FileId| {
             if SETTINGS[index].is_per_file {
                 return other == call.file;
@@ -158,6 +162,7 @@ impl<'a> Faults<'a> {
             let program = projects.programs(*language, &files[other].name).next();
             program.is_none_or(|(directory, _)| Path::new(&**name).starts_with(directory))
         };
+
         let stores = self.local_stores[index].get_or_init(|| self.local_choices(&SETTINGS[index]));
         stores
             .iter()
@@ -169,6 +174,7 @@ impl<'a> Faults<'a> {
         let text = self.codebase.text(call.file);
         let start = text.word_before(call.end).start;
         let before = text.bare[..start].trim_ascii_end();
+
         match text.language {
             Language::Ruby => before.ends_with(b"Rails.cache."),
             Language::Php => before.ends_with(b"Cache::") || before.ends_with(b"cache()->"),
@@ -192,6 +198,7 @@ impl<'a> Faults<'a> {
                 r#"LocMemCache|SimpleCache|MemoryStore|(?i:fake_?(?:strict)?redis|redis_?mock)|DefaultLockRegistry|store\(['"]array"#,
             )
         });
+
         let text = self.codebase.text(call.file);
         let local = |code: &[u8]| Some(lossy(LOCAL.as_ref()?.find(code)?.as_bytes()));
         local(&text.code[text.line_start(call.end)..call.end]).or_else(|| {
@@ -221,6 +228,7 @@ impl<'a> Faults<'a> {
     /// The files that always choose a local store, with the store and its place. Empty if any file chooses another.
     fn local_choices(&self, setting: &Setting) -> Vec<(FileId, String)> {
         static PROFILE: LazyRegex = LazyLock::new(|| compile(r"@(?:Profile|Conditional)"));
+
         let (choice, mut stores) = (compile(setting.choice), Vec::new());
         for (file, scan) in self.codebase.files.iter().enumerate() {
             if scan.language.family() != setting.language
@@ -228,10 +236,12 @@ impl<'a> Faults<'a> {
             {
                 continue;
             }
+
             let text = self.codebase.text(file);
             let mut parts = scan.name.rsplit('/').take(2);
             let is_production = !parts.any(|name| names::has_any(name, OTHER_ENVIRONMENTS))
                 && !is_match(&PROFILE, &text.code);
+
             let mut first = None;
             for found in choice
                 .iter()
@@ -245,8 +255,10 @@ impl<'a> Faults<'a> {
                     first = Some((file, format!("{} ({place})", lossy(store.as_bytes()))));
                 }
             }
+
             stores.extend(first);
         }
+
         stores
     }
 }

@@ -113,6 +113,7 @@ impl StoreClients {
             }
             Some(_) => return None,
         };
+
         Some(Unserved { short, description })
     }
 }
@@ -132,10 +133,12 @@ impl Fenceable {
             Some(api) if api.is_job_option => return Self::JobOption,
             _ => {}
         }
+
         let database = chosen.or_else(|| clients.guarded_database());
         if let Some(name) = clients.unguarded_database().filter(|_| database.is_none()) {
             return Self::NoGuard(name);
         }
+
         clients.unserved(language, database).map_or_else(
             || database.map_or(Self::Unknown, Self::Yes),
             Self::NoLibrary,

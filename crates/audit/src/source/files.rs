@@ -126,9 +126,11 @@ pub fn kind_of_text(path: &Path, text: &[u8]) -> Option<SourceKind> {
         return kind_of(path)
             .filter(|_| !is_shared || memchr::memmem::find(text, b"<?php").is_some());
     };
+
     let line = String::from_utf8_lossy(
         &line[..memchr::memchr(b'\n', line).unwrap_or(line.len()).min(200)],
     );
+
     let of_program = |word: &str| {
         Some(
             match word.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.') {
@@ -141,12 +143,14 @@ pub fn kind_of_text(path: &Path, text: &[u8]) -> Option<SourceKind> {
             },
         )
     };
+
     let by_name = kind_of(path);
     let by_line = line
         .split(['/', ' ', '\t', '\r'])
         .find_map(of_program)
         .map(SourceKind::Supported);
     let is_named = matches!(by_name, Some(SourceKind::Supported(_)));
+
     Some(
         by_line
             .filter(|_| !is_named)
@@ -206,11 +210,13 @@ pub(crate) fn is_test(path: &Path, language: Language, text: &[u8]) -> bool {
     });
     /// Imports are at the start of a file.
     const HEAD_BYTES: usize = 8 << 10;
+
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let is_named = names::has_any(
         &stem,
         &["test", "tests", "spec", "conftest", "mock", "mocks"],
     ) || is_test_support(&stem);
+
     language == Language::Go && stem.ends_with("_test")
         || is_match(&FRAMEWORK, &text[..text.len().min(HEAD_BYTES)])
         || is_named && is_match(&CONTENT, text)

@@ -43,6 +43,7 @@ impl SourceText<'_> {
                 name.end
             },
         );
+
         let body = list.end..self.block_end(self.line_start(name.start), list.end);
         Function {
             name: self.text(name.clone()),
@@ -68,6 +69,7 @@ impl SourceText<'_> {
                 .position(|byte| !byte.is_ascii_whitespace())
                 .map(|at| (at, line[at]))
         };
+
         let own = indentation(&self.bare[start..from]).map_or(0, |(width, _)| width);
         let mut end = self.line_end(from);
         while end < self.raw.len() && end - from < MAX_DISTANCE {
@@ -81,6 +83,7 @@ impl SourceText<'_> {
             }
             end = next;
         }
+
         end
     }
 
@@ -88,12 +91,14 @@ impl SourceText<'_> {
         let mut parameters = Vec::new();
         let mut position = 0;
         let mut unclosed_type = 0;
+
         for part in self.split(list, b',') {
             let text = self.text(part.clone());
             // A comma inside `Map<K, V>` separates no parameters.
             let is_continuation = unclosed_type > 0;
             unclosed_type = (unclosed_type + text.matches('<').count())
                 .saturating_sub(text.matches('>').count());
+
             let names_follow_types = matches!(self.language, Language::Java | Language::CSharp);
             if if names_follow_types {
                 unclosed_type > 0
@@ -102,6 +107,7 @@ impl SourceText<'_> {
             } {
                 continue;
             }
+
             if let Some(close) = self.closing_bracket(part.start, MAX_DISTANCE) {
                 let fields = self.split(part.start + 1..close, b',').into_iter();
                 parameters
@@ -114,6 +120,7 @@ impl SourceText<'_> {
             }
             position += 1;
         }
+
         parameters
     }
 
@@ -125,6 +132,7 @@ impl SourceText<'_> {
         });
         static OPTIONAL: LazyRegex =
             LazyLock::new(|| compile(r"=[^>]|\?:|\A[*&]|\.\.\.|\Aparams |\A\w+: \S+\z"));
+
         let end = if matches!(self.language, Language::Java) {
             None
         } else {
@@ -138,9 +146,11 @@ impl SourceText<'_> {
         } else {
             words.next_back()
         }?;
+
         // `name: value` is a default only in Ruby.
         let has_type =
             self.language != Language::Ruby && text.contains(": ") && !text.contains(['=', '?']);
+
         Some(Parameter {
             name: name.to_owned(),
             position,
@@ -183,6 +193,7 @@ impl SourceText<'_> {
                     .then_some(argument)
             }
         };
+
         [0, 1]
             .into_iter()
             .find_map(|nesting| choices.iter().find_map(|choice| find(choice, nesting)))
@@ -206,10 +217,12 @@ impl SourceText<'_> {
                     value
                 });
             }
+
             let text = &self.bare[argument.clone()];
             let open =
                 memchr::memchr(b'{', text).filter(|_| nesting > 0 && text.ends_with(b"}"))?;
             let fields = argument.start + open + 1..argument.end - 1;
+
             let is_shorthand =
                 |field: &Range<usize>| self.bare[field.clone()] == *wanted.as_bytes();
             let shorthand = self

@@ -70,6 +70,7 @@ impl Helper {
         let text = codebase.text(file);
         let scope = text.scope(at);
         let functions = text.functions_around(at);
+
         let helper = |name: &str, usage, function: &Function| Self {
             file,
             name: name.to_owned(),
@@ -82,6 +83,7 @@ impl Helper {
                 .map(|_| text.supertypes(scope.owner_line.clone()))
                 .unwrap_or_default(),
         };
+
         if let Some(query) = text.query_name(at) {
             return Some(helper(
                 &query,
@@ -92,9 +94,11 @@ impl Helper {
                 },
             ));
         }
+
         if let Some(annotation) = codebase.intercepted_annotation(file, at) {
             return Some(helper(annotation, Usage::Annotation, functions.first()?));
         }
+
         if let Some(decorator) = text.decorator(&functions) {
             let is_class = ["__call__", "__init__"].contains(&&*decorator.name);
             return Some(match scope.owner.as_deref().filter(|_| is_class) {
@@ -102,6 +106,7 @@ impl Helper {
                 None => helper(&decorator.name, Usage::Call, decorator),
             });
         }
+
         let topic = scope.owner.clone().unwrap_or_else(|| codebase.topic(file));
         functions.iter().find_map(|function| {
             if let Some(owner) = scope
@@ -111,6 +116,7 @@ impl Helper {
             {
                 return Some(helper(owner, Usage::Construction, function));
             }
+
             let is_helper = configured
                 .iter()
                 .any(|own| own.is_function(scope.owner.as_deref(), &function.name))
@@ -254,6 +260,7 @@ impl SourceText<'_> {
                 .filter(|name| name.starts_with(char::is_uppercase))
                 .collect();
         }
+
         let line = self.text(line);
         let words = line.split(|c: char| !c.is_ascii_alphanumeric());
         words
@@ -270,6 +277,7 @@ impl SourceText<'_> {
 
     fn is_helper(&self, function: &Function, topic: &str, at: usize, name: &NameTemplate) -> bool {
         static YIELD: LazyRegex = LazyLock::new(|| compile(r"\byield\b"));
+
         let yields = matches!(self.language, Language::Python | Language::Ruby)
             && is_match(&YIELD, &self.bare[function.body.clone()]);
         let parameters = || function.parameters.iter();
@@ -279,6 +287,7 @@ impl SourceText<'_> {
             yields || parameters().any(|own| is_code(own) && !names::is_continuation(&own.name));
         let takes_code =
             runs_work || parameters().any(|own| is_code(own) || names::is_callback(&own.name));
+
         let is_about_locks =
             names::suggests_exclusion(&function.name) || names::mentions_lock(topic);
         if takes_code {
@@ -286,9 +295,11 @@ impl SourceText<'_> {
                 || passes_key(function, name)
                 || runs_work && (yields || depends_on_parameter(function, name));
         }
+
         if is_about_locks && self.returns_function(function) {
             return true;
         }
+
         let only_takes = names::is_acquisition(&function.name, topic)
             || passes_key(function, name) && !name.is_specific();
         only_takes && !self.releases(function, at)
@@ -305,6 +316,7 @@ impl SourceText<'_> {
     ) -> bool {
         static RELEASE: LazyRegex =
             LazyLock::new(|| compile(r"(?i)unlock|release|(?:\.|->)(?:del|delete|forget)\b"));
+
         let is_handed_over = match kind {
             CallKind::Command => {
                 self.bare[self.line_start(at)..at]
@@ -315,6 +327,7 @@ impl SourceText<'_> {
             CallKind::Row => row_parameter(function).is_some_and(|own| own.name != "id"),
             CallKind::Job | CallKind::Other => false,
         };
+
         is_handed_over && !is_match(&RELEASE, &self.code[at..function.body.end.max(at)])
     }
 
@@ -325,6 +338,7 @@ impl SourceText<'_> {
                 r"\A(?:\(|\.(?:call\b|(?i:run|apply|accept|invoke|proceed|perform)\(|(?:get|execute)\(\)))",
             )
         });
+
         let body = &function.body;
         memchr::memmem::find_iter(&self.bare[body.clone()], parameter)
             .map(|at| body.start + at)
@@ -349,6 +363,7 @@ impl SourceText<'_> {
                 r"\A.*\n\s*if \(?(?:!|not )(?:success|succeeded|ok)\b|\A.*\n\s*if err != nil \{\n.*\z",
             )
         });
+
         let rest = &self.bare[at..function.body.end.max(at)];
         let mut cleanups = CLEANUP.iter().flat_map(|cleanup| cleanup.find_iter(rest));
         is_match(&BLOCK, &self.bare[self.line_start(at)..at])

@@ -67,6 +67,7 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
     let mut files: HashMap<_, BTreeSet<&str>> = HashMap::new();
     let mut keys: HashMap<_, HashMap<&str, usize>> = HashMap::new();
     let mut shared_suffixes: HashMap<_, usize> = HashMap::new();
+
     for (store, subject) in sites {
         let Subject::Function { name, file, key } = subject else {
             continue;
@@ -79,6 +80,7 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
         let number = keys.len() + 1;
         keys.entry(key).or_insert(number);
     }
+
     let mut identities = Vec::new();
     for (store, subject) in sites {
         identities.push(match subject {
@@ -97,6 +99,7 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
             }
         });
     }
+
     identities
 }
 

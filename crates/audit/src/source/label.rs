@@ -55,6 +55,7 @@ impl SourceText<'_> {
     ) -> Option<String> {
         let arguments = self.split(list, b',');
         let keyword = |argument: &Range<usize>| self.keyword(argument);
+
         let value = choices.iter().find_map(|choice| match choice {
             Argument::Named(wanted) => arguments
                 .iter()
@@ -71,6 +72,7 @@ impl SourceText<'_> {
                     .cloned()
             }
         })?;
+
         Some(tidy(&self.evaluate(value, scope, MAX_ASSIGNMENTS))).filter(|name| !name.is_empty())
     }
 
@@ -104,6 +106,7 @@ impl SourceText<'_> {
             {
                 return self.evaluate(part.start + 1..part.end - 1, scope, assignments - 1);
             }
+
             // Look for a string literal, which may be the argument of a formatting call.
             let is_formatted = |at: &usize| {
                 let before = bare[..*at].to_ascii_lowercase();
@@ -119,11 +122,13 @@ impl SourceText<'_> {
                     .count();
                 return lossy(&self.code[part.start + at..][..length]);
             }
+
             let text = lossy(&self.code[part.clone()]);
             let text = text.trim_start_matches(['&', '*']);
             if text.starts_with(|c: char| c.is_ascii_digit() || c == ':') {
                 return text.trim_start_matches(':').to_owned();
             }
+
             let is_name = text
                 .bytes()
                 .all(|byte| is_word(byte) || b".:@".contains(&byte));
@@ -134,6 +139,7 @@ impl SourceText<'_> {
                 |value| self.evaluate(value, scope, assignments - 1),
             )
         };
+
         self.split(expression, b'+')
             .into_iter()
             .map(operand)
@@ -143,11 +149,13 @@ impl SourceText<'_> {
     /// The value last assigned to a name in its function, or else the string or number assigned elsewhere.
     fn assigned(&self, name: Range<usize>, scope: usize) -> Option<Range<usize>> {
         let word = Some(&self.bare[name.clone()]).filter(|word| !word.is_empty())?;
+
         let value_at = |at: usize| {
             let after = at + word.len();
             if self.word_before(after).start != at || self.word_end(at) != after {
                 return None;
             }
+
             let end = self.line_end(after);
             let equals = after + memchr::memchr(b'=', &self.bare[after..end])?;
             let is_type = self.bare[after..equals]
@@ -159,9 +167,11 @@ impl SourceText<'_> {
                 && !self.bare[value.clone()].ends_with(b"("))
             .then_some(value)
         };
+
         let scope = scope.min(name.start);
         let local = memmem::rfind_iter(&self.bare[scope..name.start], word)
             .find_map(|at| value_at(scope + at));
+
         // A short lower-case name elsewhere is another function's variable.
         let is_constant = word.iter().any(u8::is_ascii_uppercase);
         local.or_else(|| {

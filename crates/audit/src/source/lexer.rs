@@ -67,10 +67,12 @@ impl<'a> SourceText<'a> {
             outline: OnceCell::new(),
             pointcut: OnceCell::new(),
         };
+
         if language.is_queries() {
             text.read_queries();
             return text;
         }
+
         let mut at = 0;
         while let Some(skipped) = raw[at..].iter().position(|byte| b"/#\"'`<=".contains(byte)) {
             at += skipped;
@@ -86,9 +88,11 @@ impl<'a> SourceText<'a> {
                 None => at += 1,
             }
         }
+
         if language == Language::Rust {
             text.blank_test_items();
         }
+
         text
     }
 
@@ -133,6 +137,7 @@ impl<'a> SourceText<'a> {
             }
             lines
         });
+
         let own = outline
             .partition_point(|(start, _)| *start <= at)
             .checked_sub(1);
@@ -157,6 +162,7 @@ impl<'a> SourceText<'a> {
             }
             pairs
         });
+
         let index = brackets.binary_search_by_key(&open, |(at, _)| *at).ok()?;
         brackets[index].1.filter(|close| close - open < limit)
     }
@@ -183,6 +189,7 @@ impl<'a> SourceText<'a> {
             words.sort_unstable();
             words
         });
+
         let wanted = hash(word);
         let same_hash = words
             [words.partition_point(|(hash, at)| (*hash, *at as usize) < (wanted, from))..]
@@ -200,6 +207,7 @@ impl<'a> SourceText<'a> {
     /// Treats a file of queries as one string with comments.
     fn read_queries(&mut self) {
         self.bare.fill(IN_STRING);
+
         let mut at = 0;
         while let Some(skipped) = memchr::memchr3(b'-', b'/', b'<', &self.raw[at..]) {
             at += skipped;
@@ -210,6 +218,7 @@ impl<'a> SourceText<'a> {
                 [b'/', b'*', ..] => b"*/",
                 _ => b"",
             };
+
             let length = memmem::find(rest, end).map_or(rest.len(), |length| length + end.len());
             self.blank(at, at + length);
             at += length.max(1);
@@ -230,6 +239,7 @@ impl<'a> SourceText<'a> {
             let Some(body) = memchr::memchr2(b'{', b';', &self.bare[start..]) else {
                 return;
             };
+
             from = match self.bare[start + body] {
                 b';' => start + body,
                 _ => self
@@ -238,11 +248,13 @@ impl<'a> SourceText<'a> {
             };
             self.blank(start, from);
         }
+
         self.brackets.take();
     }
 
     fn token(&self, at: usize) -> Option<Token> {
         use Language::{CSharp, Go, Java, JavaScript, Kotlin, Php, Python, Ruby, Rust, TypeScript};
+
         let rest = &self.raw[at..];
         let until = |end: &[u8]| {
             memmem::find(rest, end).map_or(self.raw.len(), |length| at + length + end.len())
@@ -252,6 +264,7 @@ impl<'a> SourceText<'a> {
                 memchr(b'\n', rest).map_or(self.raw.len(), |length| at + length),
             ))
         };
+
         match (self.language, rest) {
             (Ruby, [b'=', b'b', b'e', b'g', b'i', b'n', ..])
                 if at == 0 || self.raw[at - 1] == b'\n' =>
@@ -367,6 +380,7 @@ impl<'a> SourceText<'a> {
         let tag = &rest[..rest
             .iter()
             .position(|byte| !byte.is_ascii_uppercase() && *byte != b'_')?];
+
         let from = self.line_end(at);
         let mut to = from;
         let rest = &self.raw[from..self.raw.len().min(from + MAX_HEREDOC_BYTES)];
@@ -380,6 +394,7 @@ impl<'a> SourceText<'a> {
             }
             to += line.len();
         }
+
         None
     }
 

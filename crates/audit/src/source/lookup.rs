@@ -89,6 +89,7 @@ impl SourceText<'_> {
     ) -> Option<Range<usize>> {
         static APPEND: LazyRegex =
             LazyLock::new(|| compile(r"\A(?: *(?:\+=|\.=|<<)|\.[aA]ppend\()"));
+
         let later = self
             .occurrences_from(name.as_bytes(), value.end)
             .take_while(|found| *found < at);
@@ -96,11 +97,13 @@ impl SourceText<'_> {
             let operator = APPEND.as_ref()?.find(&self.bare[end..self.line_end(end)])?;
             Some(self.expression(end + operator.end()))
         });
+
         appended.or_else(|| {
             let block = self.enclosing_lines(value.start).nth(1)?;
             if self.enclosing_lines(at).any(|line| line == block) {
                 return None;
             }
+
             let earlier = self.local_value(functions, value.start, name)?;
             let is_empty = ["null", "nil", "None", "\"\"", "''"]
                 .contains(&self.text(earlier.clone()).as_str());
@@ -114,9 +117,11 @@ impl SourceText<'_> {
         let [root, _, rest @ ..] = &segments[..] else {
             return false;
         };
+
         if names::is_self(root) {
             return !rest.is_empty() && *root != "self";
         }
+
         let start = functions
             .last()
             .map_or(at, |function| self.line_start(function.at).min(at));
@@ -147,6 +152,7 @@ impl SourceText<'_> {
         if scope.owner.is_none() || self.language == Language::Go {
             return Vec::new();
         }
+
         let is_in_class = |found: &usize| {
             self.enclosing_lines(*found)
                 .any(|line| line == scope.owner_line)
@@ -155,6 +161,7 @@ impl SourceText<'_> {
             self.shared_value(found, reference)
                 .filter(|_| self.scope(found).owner == scope.owner)
         };
+
         let later = self.occurrences_from(reference.name.as_bytes(), scope.owner_line.start);
         later
             .take(MAX_OCCURRENCES)
@@ -186,6 +193,7 @@ impl Codebase<'_> {
                 .take(MAX_OCCURRENCES)
                 .filter_map(defined)
         };
+
         if let Some(qualifier) = reference.qualifier {
             let is_named = |(found, _): &(usize, _)| text.is_within(*found, qualifier);
             let is_known = reference.is_constant() || names::is_key(qualifier);
@@ -194,10 +202,12 @@ impl Codebase<'_> {
                 .map(|(_, value)| value)
                 .collect();
         }
+
         let values = text.class_values(at, reference);
         if !values.is_empty() {
             return values;
         }
+
         // An enclosing class and a superclass are named in the lines around the use.
         let is_visible = |(found, _): &(usize, _)| {
             text.scope(*found)
@@ -225,12 +235,14 @@ impl Codebase<'_> {
                 is_member,
             },
         ) = (self.text(file), reference);
+
         let is_field = names::words(name).len() > 1 && user.language != Language::Ruby;
         let may_name_a_lock =
             reference.is_constant() || (is_field && qualifier.is_none_or(names::is_key));
         if !may_name_a_lock {
             return Vec::new();
         }
+
         let is_meant = |other: FileId, found: usize| {
             let text = self.text(other);
             match (*qualifier, text.scope(found).owner) {
@@ -245,6 +257,7 @@ impl Codebase<'_> {
                 (None, Some(owner)) => self.mentions(file, &owner),
             }
         };
+
         let mut values = Vec::new();
         for &other in self
             .files_with(file, name)
@@ -265,6 +278,7 @@ impl Codebase<'_> {
                     }),
             );
         }
+
         let is_imported = |(other, _): &(FileId, _)| {
             if user.language == Language::Go && qualifier.is_none() {
                 self.are_neighbours(file, *other)
@@ -281,6 +295,7 @@ impl Codebase<'_> {
         if values.iter().any(is_in_used_package) {
             values.retain(is_in_used_package);
         }
+
         values
     }
 
@@ -297,6 +312,7 @@ impl Codebase<'_> {
     pub(super) fn subclasses(&self, file: FileId, owner: String) -> Vec<Vec<ClassId>> {
         let classes = self.classes.get_or_init(|| self.index_classes());
         let family = self.files[file].language.family();
+
         let (mut found, mut seen) = (Vec::new(), HashSet::new());
         let mut pending: Vec<(String, Vec<ClassId>)> = vec![(owner, Vec::new())];
         while let Some((name, above)) = pending.pop() {
@@ -314,11 +330,13 @@ impl Codebase<'_> {
                 }
             }
         }
+
         found
     }
 
     fn index_classes(&self) -> ClassIndex {
         static CLASS: LazyRegex = LazyLock::new(|| compile(r"\bclass +(?:\w+::)*(\w+)([^\n{#/]*)"));
+
         let mut classes = ClassIndex::new();
         for (file, scan) in self.files.iter().enumerate() {
             for found in CLASS
@@ -337,6 +355,7 @@ impl Codebase<'_> {
                 }
             }
         }
+
         classes
     }
 
@@ -359,6 +378,7 @@ impl Codebase<'_> {
                 last.starts_with(|c: char| c.is_ascii_lowercase()) || last.starts_with("New");
             (is_factory && last != name && last.len() > 3).then_some(last)
         });
+
         let indirect: Vec<_> = sources
             .flat_map(|source| self.declarations(file, source))
             .collect();
@@ -381,10 +401,12 @@ impl Codebase<'_> {
                 });
             found.collect::<Vec<_>>()
         };
+
         let own = search(file, false);
         if !own.is_empty() {
             return own;
         }
+
         let shared = self.cached(&self.shared_declarations, file, name, || {
             let files = self.files_with(file, name);
             files

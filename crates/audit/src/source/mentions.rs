@@ -152,6 +152,7 @@ pub(super) fn is_lock_word(word: &str) -> bool {
     const OTHERS: &[&str] = &[
         "un", "dead", "spin", "rw", "r", "pad", "inter", "grid", "live", "hem", "war",
     ];
+
     let is_lock = word.rsplit_once("lock").is_some_and(|(before, after)| {
         ENDINGS.contains(&after)
             && (before == "db" || !OTHERS.contains(&before) && !before.ends_with(['b', 'c', 'f']))
@@ -168,11 +169,13 @@ fn strength(name: &str) -> Option<i32> {
         "singleton",
         "synchronized",
     ];
+
     let words = names::words(name);
     let is_claim = words
         .iter()
         .find(|word| *word != "try")
         .is_some_and(|word| word == "claim");
+
     if words.iter().any(|word| is_lock_word(word)) {
         Some(2)
     } else {
@@ -228,6 +231,7 @@ pub(super) fn candidates(language: Language, raw: &[u8]) -> Vec<Range<usize>> {
             .ok()
     });
     const MAX_NAME_LEN: usize = 100;
+
     let mut found: Vec<Range<usize>> = Vec::new();
     for stem in STEMS
         .iter()
@@ -242,6 +246,7 @@ pub(super) fn candidates(language: Language, raw: &[u8]) -> Vec<Range<usize>> {
         };
         let name = stem.start() - length(&mut raw[..stem.start()].iter().rev())
             ..stem.end() + length(&mut raw[stem.end()..].iter());
+
         let may_be_called = match &raw[name.end..] {
             // Go and Rust lock their own mutexes without arguments.
             [b'(', b')', ..] if matches!(language, Language::Go | Language::Rust) => {
@@ -255,6 +260,7 @@ pub(super) fn candidates(language: Language, raw: &[u8]) -> Vec<Range<usize>> {
                     || raw[..name.start].ends_with(b"@")
             }
         };
+
         if may_be_called
             && found.last() != Some(&name)
             && strength(&lossy(&raw[name.clone()])).is_some()
@@ -262,6 +268,7 @@ pub(super) fn candidates(language: Language, raw: &[u8]) -> Vec<Range<usize>> {
             found.push(name);
         }
     }
+
     found
 }
 
@@ -294,6 +301,7 @@ pub(super) fn find(text: &SourceText<'_>, candidates: &[Range<usize>]) -> Vec<Me
         declared: HashMap::new(),
         has_shared_store: None,
     };
+
     let mut mentions: Vec<Mention> = Vec::new();
     for name in candidates
         .iter()
@@ -308,6 +316,7 @@ pub(super) fn find(text: &SourceText<'_>, candidates: &[Range<usize>]) -> Vec<Me
             }
         }
     }
+
     mentions
 }
 
@@ -352,11 +361,13 @@ impl Search<'_> {
         static CODE: LazyRegex = LazyLock::new(|| {
             compile(r"=>|\s->|\b(?:func|function|lambda|fn)\b|\w::[a-z]|\A\)? (?:do\b|\{)")
         });
+
         let text = self.text;
         let function = text.text(name.clone());
         let receiver = text
             .receiver(name.start)
             .map(|receiver| text.text(receiver));
+
         let is_annotation =
             text.is_in_annotation(name.start) && b"@[".contains(text.bare[..name.start].last()?);
         let is_bare = is_annotation
@@ -369,6 +380,7 @@ impl Search<'_> {
         let arguments = text
             .argument_list(name.end)
             .or_else(|| is_bare.then_some(name.end..name.end))?;
+
         let is_definition = text.is_declaration(&name);
         let mut mention = Mention {
             call: function.clone(),
@@ -384,6 +396,7 @@ impl Search<'_> {
             arguments: (!is_definition).then(|| arguments.clone()),
             weight: 0,
         };
+
         if is_definition {
             let body = &text.code[text.function(&name).body];
             mention.weight = if names_shared_store(body) {
@@ -393,6 +406,7 @@ impl Search<'_> {
             };
             return Some(mention);
         }
+
         let is_own_name = strength(&mention.function).is_some() && is_specific(&mention.function);
         if is_annotation && text.bare[..name.start].ends_with(b"@") {
             mention.call.insert(0, '@');
@@ -403,6 +417,7 @@ impl Search<'_> {
         {
             mention.call = format!("{receiver}.{}", mention.function);
         }
+
         mention.weight = self.weigh(&mention, &arguments, is_annotation)?;
         Some(mention)
     }
@@ -416,6 +431,7 @@ impl Search<'_> {
     ) -> Option<i32> {
         let (text, function) = (self.text, &*mention.function);
         let receiver = mention.receiver.as_deref().unwrap_or_default();
+
         let is_taking = starts_with(function, TAKING);
         let has_arguments = !text.bare[arguments.clone()].trim_ascii().is_empty();
         let runs_code =
@@ -435,6 +451,7 @@ impl Search<'_> {
             && (names::ends_with_any(function, PARTS) || is_provider(function))
             || !function.contains(char::is_lowercase);
         let is_type = receiver.is_empty() && function.starts_with("Claim");
+
         let strength = if runs_code {
             strength
         } else {
@@ -452,6 +469,7 @@ impl Search<'_> {
                 .function
                 .is_some_and(|name| self::strength(&name).is_some())
         };
+
         let is_leader_check =
             starts_with(function, &["is"]) && names::has_any(function, &["leader"]);
         // Dependency injection also has singletons.
@@ -459,6 +477,7 @@ impl Search<'_> {
             && names::has_any(function, &["singleton"])
             && !(is_annotation && (has_arguments || text.language == Language::CSharp))
             && !names::has_any(function, &["cluster", "job", "task", "run"]);
+
         if starts_with(function, NOT_TAKING) && !is_leader_check
             || names::has_any(function, &["without", "unlock", "release"]) && strength > 0
             || by_function.is_none()
@@ -484,6 +503,7 @@ impl Search<'_> {
                 r"(?i)ttl|expir|lease|time\.(?:Second|Minute|Hour)|Duration|TimeSpan|timedelta|minutes",
             )
         });
+
         let (text, function) = (self.text, &*mention.function);
         let receiver = mention.receiver.as_deref().unwrap_or_default();
         let strength = self.call_strength(mention, arguments, is_annotation)?;
@@ -493,6 +513,7 @@ impl Search<'_> {
         let declared = self.declared(receiver);
         let names = format!("{function} {receiver} {declared}");
         let is_shared = names_shared_store(names.as_bytes());
+
         let is_local = |code: &str| names_in_process_lock(code.as_bytes());
         let is_plain_lock =
             function.starts_with(char::is_uppercase) && receiver.is_empty() && is_local(function);
@@ -504,6 +525,7 @@ impl Search<'_> {
         let has_shared_store = *self
             .has_shared_store
             .get_or_insert_with(|| names_shared_store(&text.code));
+
         let is_anonymous = !has_arguments && !is_annotation && !is_specific(function);
         let signs = [
             (starts_with(function, TAKING), 1),
@@ -519,6 +541,7 @@ impl Search<'_> {
                 -2,
             ),
         ];
+
         Some(
             strength
                 + signs
@@ -532,6 +555,7 @@ impl Search<'_> {
     fn declared(&mut self, receiver: &str) -> String {
         const MAX_OCCURRENCES: usize = 64;
         let text = self.text;
+
         let search = || {
             let occurrences = text.occurrences(receiver.as_bytes()).take(MAX_OCCURRENCES);
             occurrences
@@ -539,6 +563,7 @@ impl Search<'_> {
                 .collect::<Vec<_>>()
                 .join(" ")
         };
+
         self.declared
             .entry(receiver.to_owned())
             .or_insert_with(search)
@@ -561,6 +586,7 @@ pub(super) fn is_specific(name: &str) -> bool {
         "interruptibly",
         "acquire",
     ];
+
     let words = names::words(name);
     words.len() > 1 && words.iter().any(|word| word == "acquire")
         || !words.iter().all(|word| COMMON.contains(&word.as_str()))

@@ -56,6 +56,7 @@ impl<'a> Evaluator<'a> {
         let Some(owner) = owner else {
             return Vec::new();
         };
+
         let mut shapes = HashSet::from([name.shape()]);
         let subclasses = self.codebase.subclasses(file, owner).into_iter();
         let derived = subclasses.map(|lineage| {
@@ -77,6 +78,7 @@ impl<'a> Evaluator<'a> {
                 r"|\A(?:async\b|function\b|func\(|lambda\b|[\w\s(),]*(?:=>|\s->))|\A(?:true|false|null|nil|None)\z",
             ))
         });
+
         let text = self.codebase.text(file);
         let (bare, value) = (
             &text.bare[range.clone()],
@@ -85,9 +87,11 @@ impl<'a> Evaluator<'a> {
         if is_match(&NEVER, bare) {
             return None;
         }
+
         if bare.contains(&IN_STRING) && value.is_specific() {
             return Some(value);
         }
+
         let code = text.text(range.clone());
         let is_named = match &value.0[..] {
             [Part::Text(text)] => text.starts_with(|c: char| !c.is_ascii_digit()),
@@ -96,6 +100,7 @@ impl<'a> Evaluator<'a> {
             }
             _ => value.has_words(),
         };
+
         // The last word of `hash(session)` says nothing about its result.
         let word = code
             .trim_end_matches("()")
@@ -113,6 +118,7 @@ impl<'a> Evaluator<'a> {
         if let Some(named) = text.argument(list, &keywords) {
             return Some(self.expression(file, named));
         }
+
         let mut arguments = text.split(list.clone(), b',');
         let is_key = |code: &[u8]| {
             code.iter()
@@ -120,6 +126,7 @@ impl<'a> Evaluator<'a> {
                 && names::ends_with_any(&lossy(code), &["key"])
         };
         arguments.sort_by_key(|argument| !is_key(&text.bare[argument.clone()]));
+
         arguments
             .into_iter()
             .find_map(|argument| match text.keyword(&argument) {
@@ -138,6 +145,7 @@ impl<'a> Evaluator<'a> {
         if self.steps.replace(self.steps.get() + 1) >= MAX_STEPS {
             return NameTemplate::variable(&text.text(range));
         }
+
         let operands = text.split(
             range,
             if text.language == Language::Php {
@@ -146,6 +154,7 @@ impl<'a> Evaluator<'a> {
                 b'+'
             },
         );
+
         NameTemplate(
             operands
                 .into_iter()
@@ -164,6 +173,7 @@ impl<'a> Evaluator<'a> {
         });
         static LITERAL: LazyRegex = LazyLock::new(|| compile(r#"\A[a-zA-Z$@:#]{0,2}["'`]"#));
         static PATH: LazyRegex = LazyLock::new(|| compile(r"\A(?:[\w$@.:\\]|->)+\z"));
+
         let text = self.codebase.text(file);
         let inner = DECORATION
             .as_ref()
@@ -172,6 +182,7 @@ impl<'a> Evaluator<'a> {
             || range.clone(),
             |inner| range.start + inner.start()..range.start + inner.end(),
         );
+
         let (bare, code) = (&text.bare[range.clone()], text.text(range.clone()));
         match bare {
             // Redlock takes a list of keys.
@@ -222,6 +233,7 @@ impl<'a> Evaluator<'a> {
         static CONVERSIONS: LazyRegex = LazyLock::new(|| {
             compile(r#"\A["'`#]*(?:\s*\.(?:(?:getBytes|encode)\(.*\)|\w+(?:\(\))?))*\z"#)
         });
+
         let text = self.codebase.text(file);
         let Some(start) =
             memchr::memchr(IN_STRING, &text.bare[range.clone()]).map(|at| range.start + at)
@@ -234,9 +246,11 @@ impl<'a> Evaluator<'a> {
                 .take_while(|byte| **byte == IN_STRING)
                 .count();
         let contents = text.text(start..end);
+
         if text.language.family() == Language::Java && is_match(&SPRING, &contents) {
             return spring_expression(&contents);
         }
+
         let template = self.interpolate(file, start, &contents);
         let Some(found) = FORMAT
             .as_ref()
@@ -249,6 +263,7 @@ impl<'a> Evaluator<'a> {
                 NameTemplate::opaque(&text.text(range))
             };
         };
+
         let from = end + found.end();
         let list = from..text
             .closing_bracket(from - 1, MAX_DISTANCE)
@@ -267,6 +282,7 @@ impl<'a> Evaluator<'a> {
             .iter()
             .filter_map(|argument| text.keyword(argument))
             .collect();
+
         if !keywords.is_empty() {
             template = template.substitute(|source| {
                 let named = keywords
@@ -276,6 +292,7 @@ impl<'a> Evaluator<'a> {
                 value.or_else(|| Some(NameTemplate::at_run_time(source)))
             });
         }
+
         let arguments: Vec<_> = arguments
             .iter()
             .map(|argument| self.expression(file, argument.clone()))
@@ -287,6 +304,7 @@ impl<'a> Evaluator<'a> {
     pub(super) fn interpolate(&self, file: FileId, at: usize, contents: &str) -> NameTemplate {
         static EMBEDDED: LazyRegex =
             LazyLock::new(|| compile(r"[$#]?\{([A-Za-z_$@][^{}]*)\}|\$([A-Za-z_]\w*(?:->\w+)?)"));
+
         let (mut parts, mut end) = (Vec::new(), 0);
         for found in EMBEDDED
             .iter()
@@ -300,6 +318,7 @@ impl<'a> Evaluator<'a> {
             parts.extend(self.reference(file, at, &lossy(inner.as_bytes())).0);
             end = all.end();
         }
+
         parts.push(Part::Text(lossy(&contents.as_bytes()[end..])));
         NameTemplate(parts)
     }
@@ -312,10 +331,12 @@ impl<'a> Evaluator<'a> {
             ..text
                 .closing_bracket(open, MAX_DISTANCE)
                 .filter(|close| close + 1 == range.end)?;
+
         let callee =
             text.text(text.word_before(open - usize::from(text.bare[..open].ends_with(b"!"))));
         let arguments = text.split(list.clone(), b',');
         let first = || Some(self.expression(file, arguments.first()?.clone()));
+
         match normalized(&callee).as_str() {
             "format" | "sprintf" => Some(self.format(file, first()?, &arguments[1..])),
             "nameof" => Some(NameTemplate::text(text.text(list))),
@@ -361,12 +382,14 @@ impl<'a> Evaluator<'a> {
     fn returned(&self, file: FileId, at: usize, name: &str) -> Option<(Function, NameTemplate)> {
         static RESULT: LazyRegex =
             LazyLock::new(|| compile(r"\breturn\s|\A\)[^\n{]*=>?\s*[^\s{>]"));
+
         if !names::words(name)
             .iter()
             .any(|word| ["key", "lock", "name"].contains(&word.as_str()))
         {
             return None;
         }
+
         let (own, all) = (
             self.codebase.definitions_in(file, name),
             self.codebase.definitions(file, name),
@@ -380,11 +403,13 @@ impl<'a> Evaluator<'a> {
             own.get(next)
                 .filter(|other| scope.owner.is_some() && other.owner == scope.owner)?
         };
+
         let text = self.codebase.text(*file);
         let body = text.bare[function.body.clone()].trim_ascii_end();
         if RESULT.as_ref()?.find_iter(body).nth(1).is_some() {
             return None;
         }
+
         // Ruby and Rust return their last line.
         let start = RESULT
             .as_ref()?
@@ -407,6 +432,7 @@ impl<'a> Evaluator<'a> {
             return unknown;
         }
         let name = reference.name;
+
         if name == "value" && reference.qualifier.is_some() {
             return self.reference(
                 file,
@@ -415,6 +441,7 @@ impl<'a> Evaluator<'a> {
                     .trim_end_matches(['.', '-', '>']),
             );
         }
+
         let text = self.codebase.text(file);
         let functions = text.functions_around(at);
         if reference.is_plain() {
@@ -438,6 +465,7 @@ impl<'a> Evaluator<'a> {
                     hides_text,
                 }]);
             }
+
             if functions
                 .iter()
                 .flat_map(|function| &function.parameters)
@@ -450,6 +478,7 @@ impl<'a> Evaluator<'a> {
         {
             return NameTemplate::at_run_time(path);
         }
+
         // PHP's `self::` never reaches a subclass.
         if reference.is_member
             && !path.starts_with("self::")
@@ -457,6 +486,7 @@ impl<'a> Evaluator<'a> {
         {
             return value;
         }
+
         let own = self.codebase.own_values(file, at, &reference);
         if !own.is_empty() {
             // Two files can read a constant with the same name from different settings.
@@ -472,6 +502,7 @@ impl<'a> Evaluator<'a> {
             };
             return values.find(NameTemplate::is_specific).unwrap_or(fallback);
         }
+
         let is_method = text.language == Language::Ruby && reference.qualifier.is_none();
         let returned = is_method
             .then(|| self.returned(file, at, name))
@@ -528,6 +559,7 @@ impl<'a> Evaluator<'a> {
             .as_deref()
             .filter(|_| takes_pair)
             .and_then(|list| self.sql_pair(file, at, list));
+
         pair.filter(NameTemplate::is_specific).unwrap_or_else(|| {
             let is_list = arguments.is_some();
             let written = arguments.unwrap_or_else(|| text.text(at..text.line_end(at)));
@@ -545,6 +577,7 @@ impl<'a> Evaluator<'a> {
     fn sql_pair(&self, file: FileId, at: usize, list: &str) -> Option<NameTemplate> {
         static FIRST: LazyRegex =
             LazyLock::new(|| compile(r"\A(?:[^,'()]|'[^']*'|\((?:[^()']|'[^']*')*\))+,"));
+
         let second = FIRST.as_ref()?.find(list.as_bytes())?.end();
         let mut bound = self.bound_values(file, at).into_iter();
         let [first, second] = [list[..second - 1].trim(), list[second..].trim()].map(|written| {
@@ -575,6 +608,7 @@ impl<'a> Evaluator<'a> {
             LazyLock::new(|| compile(r"(?:@|(?:\A|[^:]):|%\()([A-Za-z_]\w*)\s*(?:[^\s=\w]|\z)"));
         static PARAMETER: LazyRegex =
             LazyLock::new(|| compile(r#"\$\d|\?|%|[^:]:\w|\A:|@|\{\d*\}|["`]"#));
+
         let quoted = QUOTED.as_ref().and_then(|quoted| {
             quoted
                 .captures(written.as_bytes())?
@@ -586,9 +620,11 @@ impl<'a> Evaluator<'a> {
         if let Some(quoted) = quoted {
             return self.interpolate(file, at, &lossy(quoted.as_bytes()));
         }
+
         if is_list && !is_match(&PARAMETER, written) {
             return self.interpolate(file, at, written);
         }
+
         let placeholder = PLACEHOLDER
             .as_ref()
             .and_then(|pattern| pattern.captures(written.as_bytes())?.get(1));
@@ -596,6 +632,7 @@ impl<'a> Evaluator<'a> {
         let by_name = placeholder
             .as_ref()
             .and_then(|name| self.bound_by_name(file, at, name));
+
         by_name
             .or_else(|| bound.find_map(|value| self.name(file, value)))
             .or_else(|| placeholder.as_deref().map(NameTemplate::at_run_time))
@@ -609,6 +646,7 @@ impl<'a> Evaluator<'a> {
                 r"(?is)\bvalues\s*\(\s*'([^']+)'|\bwhere\b.*?\b(?:\w*(?:name|key)|id|resource)\W{0,2}\s*=\s*'([^']+)'",
             )
         });
+
         let code = &self.codebase.text(file).code[statement.clone()];
         if let Some(key) = KEY
             .as_ref()?
@@ -617,6 +655,7 @@ impl<'a> Evaluator<'a> {
         {
             return Some(self.interpolate(file, statement.start, &lossy(key.as_bytes())));
         }
+
         // Any other bound text may be the holder or a new state.
         let text = self.codebase.text(file);
         let is_key = |value: &Range<usize>| {
@@ -624,6 +663,7 @@ impl<'a> Evaluator<'a> {
             !code.contains(['"', '\'']) && names::is_key(&code)
                 || names::has_any(&code, &["lock", "lease"])
         };
+
         let values = self.bound_values(file, statement.start).into_iter();
         let values =
             values.filter(|value| !names::is_holder(&text.text(value.clone())) && is_key(value));
@@ -646,6 +686,7 @@ impl<'a> Evaluator<'a> {
     /// The arguments that follow the string around `at`. Those in a list or an object count singly.
     fn bound_values(&self, file: FileId, at: usize) -> Vec<Range<usize>> {
         const MAX_VALUES: usize = 8;
+
         let text = self.codebase.text(file);
         let after = at
             + text.bare[at..]
@@ -658,6 +699,7 @@ impl<'a> Evaluator<'a> {
             .take(4)
             .take_while(|byte| b"\"'`#".contains(byte))
             .count();
+
         let following = |end: usize| match text.bare[end..].trim_ascii_start() {
             [b',', rest @ ..] => Some(text.expression(text.bare.len() - rest.len())),
             _ => None,
@@ -676,8 +718,10 @@ impl<'a> Evaluator<'a> {
             }
             _ => return Vec::new(),
         };
+
         let arguments =
             std::iter::successors(Some(first), |previous| following(previous.end)).take(MAX_VALUES);
+
         let items = |argument: Range<usize>| {
             let bare = &text.bare[argument.clone()];
             let open = if bare.starts_with(b"[") || bare.starts_with(b"(") {
@@ -692,6 +736,7 @@ impl<'a> Evaluator<'a> {
                 None => vec![argument],
             }
         };
+
         let value = |item: Range<usize>| text.keyword(&item).map_or(item, |(_, value)| value);
         arguments
             .flat_map(items)

@@ -7,6 +7,7 @@ pub(super) fn words(name: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut characters = name.chars().peekable();
     let mut previous = ' ';
+
     while let Some(c) = characters.next() {
         let starts_word = c.is_ascii_uppercase()
             && (!previous.is_ascii_uppercase()
@@ -19,6 +20,7 @@ pub(super) fn words(name: &str) -> Vec<String> {
         }
         previous = c;
     }
+
     words.retain(|word| !word.is_empty());
     words
 }
@@ -75,6 +77,7 @@ pub(super) fn is_marker(key: &str) -> bool {
         "otp",
         "consumed",
     ];
+
     has_any(key, WORDS) && !suggests_exclusion(key)
 }
 
@@ -95,17 +98,20 @@ pub(super) fn ends_with_any(name: &str, wanted: &[&str]) -> bool {
 pub(super) fn is_other_operation(name: &str, owner: &str) -> bool {
     const VERBS: &[&str] = &["release", "unlock", "un", "extend", "renew", "is", "has"];
     const VERBS_OF_ANYTHING: &[&str] = &["refresh", "check", "clear", "delete", "remove"];
+
     let mut words = words(name);
     words.retain(|word| !["force", "try", "do", "safe", "async"].contains(&word.as_str()));
     let Some((verb, rest)) = words.split_first() else {
         return false;
     };
+
     // `releasePaymentWithLock` takes a lock.
     let is_about_lock = !rest.iter().any(|word| word == "with")
         && (rest
             .iter()
             .any(|word| mentions_lock(word) || word == "locked")
             || mentions_lock(owner));
+
     verb == "unlock" && rest.is_empty()
         || VERBS.contains(&verb.as_str()) && is_about_lock
         || VERBS_OF_ANYTHING.contains(&verb.as_str()) && is_about_lock && rest.len() <= 1
@@ -127,12 +133,14 @@ pub(super) fn is_acquisition(name: &str, owner: &str) -> bool {
         "aenter",
         "begin",
     ];
+
     let does_more = words(name)
         .iter()
         .skip(1)
         .any(|word| ["with", "and", "under"].contains(&word.as_str()));
     let is_lock = ends_with_any(name, &["lock", "locks", "mutex"]);
     let is_taking = starts_with_any(name, TAKING);
+
     !does_more
         && (is_lock
             || is_taking && (mentions_lock(name) || has_any(name, &["lease"]))
@@ -204,6 +212,7 @@ pub(super) fn is_duration(name: &str) -> bool {
         "for",
         "in",
     ];
+
     ends_with_any(name, NAMES)
 }
 
@@ -255,6 +264,7 @@ pub(super) fn is_connection(name: &str) -> bool {
         "prisma",
         "cancellation",
     ];
+
     ends_with_any(name, NAMES)
 }
 
@@ -279,5 +289,6 @@ pub(super) fn is_distinctive(name: &str) -> bool {
         "lockasync",
         "lockinterruptibly",
     ];
+
     mentions_lock(name) && !COMMON.contains(&normalized(name).as_str())
 }

@@ -42,6 +42,7 @@ impl Wrapper {
                 .call
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || "_.:@".contains(c));
+
         if !is_name {
             Some(format!(
                 "call: {:?} is not a function name: write it as in with_lock or Locks.acquire",
@@ -72,6 +73,7 @@ impl Wrapper {
     fn pattern(&self) -> SourcePattern {
         /// A dot stands for the member access of each language, also after a call or on the next line.
         const MEMBER: &str = r"(?:\([^()]*\))?[!?&]?\s*(?:\.|->|::)";
+
         let boundary = if self.call.starts_with(['@', '.', ':']) {
             ""
         } else {
@@ -82,6 +84,7 @@ impl Wrapper {
             Some(NameArgument::Is(argument)) => ("?:", vec![argument.clone()]),
             Some(NameArgument::Exists(true)) | None => ("?:", vec![Argument::Position(1)]),
         };
+
         SourcePattern {
             call: format!(
                 r"{boundary}({group}{})\b",
@@ -153,6 +156,7 @@ impl Pattern {
             function,
             ..
         } = &self.definition;
+
         self.compiled.get_or_init(|| Expressions {
             call: compile(call),
             file: file.as_deref().and_then(compile),
@@ -210,6 +214,7 @@ impl Patterns {
                     known.map(|(library, pattern)| Pattern::new(library, pattern.clone(), false)),
                 )
                 .collect();
+
             patterns.sort_by_key(|pattern| {
                 (
                     !pattern.is_configured,
@@ -217,6 +222,7 @@ impl Patterns {
                     pattern.definition.likely,
                 )
             });
+
             let calls = patterns.iter().map(|pattern| &pattern.definition.call);
             let set = RegexSetBuilder::new(calls)
                 .unicode(false)
@@ -225,6 +231,7 @@ impl Patterns {
                 .ok();
             (patterns, set)
         });
+
         set.iter()
             .flat_map(|set| set.matches(text))
             .map(|index| &patterns[index])

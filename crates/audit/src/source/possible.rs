@@ -113,11 +113,13 @@ impl Explained {
             .owner
             .as_deref()
             .unwrap_or_else(|| codebase.module(file));
+
         let is_wrapper = |name: &str| {
             self.wrappers
                 .iter()
                 .any(|own| own.is_function(Some(owner), name))
         };
+
         let is_string = |argument: &Range<usize>| {
             text.bare[argument.clone()]
                 .iter()
@@ -129,6 +131,7 @@ impl Explained {
                 .iter()
                 .any(is_string)
         };
+
         self.lines.contains(&(file, text.line(mention.end)))
             || mention.receiver.as_ref().is_some_and(|name| self.handles.contains(&(file, name.clone())))
             || scope.function.as_deref().is_some_and(is_wrapper)
@@ -160,11 +163,13 @@ pub(super) fn rank<'a>(
             by_name.insert(found.name.clone(), found);
         }
     }
+
     let mut locks: Vec<_> = by_name.into_values().collect();
     for lock in &mut locks {
         let mut seen = HashSet::new();
         lock.sites.retain(|site| seen.insert(site.place.clone()));
     }
+
     locks.sort_by_key(|lock| Reverse((lock.weight, lock.sites.len())));
     locks
 }
@@ -178,6 +183,7 @@ fn calls<'a>(
         let files = codebase.files.iter().enumerate();
         files.flat_map(|(file, scan)| scan.mentions.iter().map(move |mention| (file, mention)))
     };
+
     // The body of a function says more about it than its calls do.
     let mut definitions: HashMap<&str, i32> = HashMap::new();
     for (_, mention) in all().filter(|(_, own)| own.arguments.is_none() && own.weight != 0) {
@@ -186,6 +192,7 @@ fn calls<'a>(
             .or_insert(mention.weight);
         *weight = mention.weight.max(*weight);
     }
+
     let weigh = |mention: &Mention| {
         let defined = definitions
             .get(&*mention.function)
@@ -199,12 +206,14 @@ fn calls<'a>(
                 defined.clamp(0, 1)
             }
     };
+
     let mut found: Vec<_> = all()
         .filter(|(_, mention)| mention.arguments.is_some() && weigh(mention) >= MIN_WEIGHT)
         .filter(|(file, mention)| !explained.covers(codebase, *file, mention))
         .filter(|(file, mention)| !settings.dismisses_call(codebase.text(*file), mention.end))
         .collect();
     found.sort_by_key(|(_, mention)| Reverse(weigh(mention)));
+
     let describe = |(rank, (file, mention)): (usize, (FileId, &Mention))| {
         let text = codebase.text(file);
         let arguments = mention.arguments.clone().unwrap_or_default();
@@ -216,6 +225,7 @@ fn calls<'a>(
             line: text.line(mention.end),
             context: None,
         };
+
         PossibleLock {
             name: mention.call.clone(),
             kind: PossibleKind::Call,
@@ -229,6 +239,7 @@ fn calls<'a>(
             }],
         }
     };
+
     found.into_iter().enumerate().map(describe).collect()
 }
 
@@ -242,6 +253,7 @@ fn unexplained_dependencies(
         "async", "await", "file", "filelock", "scroll", "focus", "wake", "api", "gradle", "plugin",
         "maven",
     ];
+
     let with_locks: HashSet<_> = explained.lines.iter().map(|(file, _)| *file).collect();
     let known = std::cell::LazyCell::new(|| {
         with_locks
@@ -249,6 +261,7 @@ fn unexplained_dependencies(
             .map(|file| normalized(&String::from_utf8_lossy(&codebase.files[*file].text)))
             .collect::<Vec<_>>()
     });
+
     let mut found = Vec::new();
     for file in files {
         for (name, line) in file.dependencies.iter().chain(&file.development) {
@@ -260,6 +273,7 @@ fn unexplained_dependencies(
             let Some(part) = name.rsplit(['/', ':']).find(has_lock_word) else {
                 continue;
             };
+
             // The modules of ShedLock share its name, which `lock` alone would not show.
             let own_word = names::words(part)
                 .into_iter()
@@ -269,6 +283,7 @@ fn unexplained_dependencies(
             {
                 continue;
             }
+
             let place = SourceLocation {
                 file: file.name.clone(),
                 line: *line,
@@ -288,6 +303,7 @@ fn unexplained_dependencies(
             });
         }
     }
+
     found
 }
 
@@ -303,6 +319,7 @@ fn store_in(name: &str) -> &'static str {
         ("dynamo", "DynamoDB"),
         ("etcd", "etcd"),
     ];
+
     let name = normalized(name);
     STORES
         .iter()

@@ -83,9 +83,11 @@ pub fn resolve(
         .into_iter()
         .filter(|(file, found)| !resolver.is_dismissed(*file, found))
         .partition(|(file, found)| !found.is_possible || resolver.is_confirmed(*file, found));
+
     for (file, found) in &certain {
         resolver.add_match(*file, found);
     }
+
     resolver
         .calls
         .sort_by_key(|call| std::cmp::Reverse(call.certainty));
@@ -115,6 +117,7 @@ pub fn resolve(
                 count < MAX_FOLLOWED_POSSIBLE_LOCKS,
             )
         });
+
     let possible = possible::rank(
         &codebase,
         &explained,
@@ -125,6 +128,7 @@ pub fn resolve(
 
     let clients = ProjectClients::new(dependencies);
     let (sites, internals) = resolver.select_sites(&clients);
+
     SourceLocks {
         sites,
         internals,
@@ -144,6 +148,7 @@ fn all_matches(codebase: &Codebase<'_>) -> Vec<(FileId, Match)> {
             } else {
                 Vec::new()
             };
+
             if runs.is_empty() {
                 matches.push((file, found.clone()));
             }
@@ -162,6 +167,7 @@ fn all_matches(codebase: &Codebase<'_>) -> Vec<(FileId, Match)> {
             }
         }
     }
+
     matches
 }
 
@@ -181,6 +187,7 @@ impl Resolver<'_> {
         if !is_guess || !self.settings.has_dismissals() {
             return false;
         }
+
         let (owner, name) = self.taker(file, found);
         self.settings.dismisses_name(&name)
             || self.settings.dismisses_name(&qualified(owner, name))
@@ -199,6 +206,7 @@ impl Resolver<'_> {
         for found in matches.filter(|found| found.pattern.is_configured) {
             self.settings.confirms_name(&found.pattern.api.library);
         }
+
         for helper in self.calls.iter().filter_map(|call| call.helper.as_ref()) {
             self.settings
                 .confirms_function(helper.owner.as_deref(), &helper.name);
@@ -209,6 +217,7 @@ impl Resolver<'_> {
             line: 1,
             context: None,
         };
+
         let findings = self.settings.unmatched().into_iter();
         findings
             .map(|finding| LocatedFinding {
@@ -223,6 +232,7 @@ impl Resolver<'_> {
     fn add_match(&mut self, file: FileId, found: &Match) {
         static KEY_COLUMN: LazyRegex =
             LazyLock::new(|| compile(r"(?i)\b(?:\w*(?:name|key)|resource)\b"));
+
         let (
             text,
             Match {
@@ -233,6 +243,7 @@ impl Resolver<'_> {
             },
         ) = (self.codebase.text(file), found);
         let definition = &pattern.definition;
+
         let has_receiver = pattern
             .expressions()
             .receiver
@@ -247,6 +258,7 @@ impl Resolver<'_> {
                     )
                 })
             });
+
         // The SQL that a call runs says more than the call does.
         let has_sql = self.codebase.files[file]
             .matches
@@ -262,6 +274,7 @@ impl Resolver<'_> {
         if !has_receiver || has_sql || self.by_end.contains_key(&(file, *end)) {
             return;
         }
+
         let evaluator = Evaluator::new(self.codebase);
         let (name, kind) = self.name_of(&evaluator, file, found);
         if self.known_call(file, *end, &name).is_some() {
@@ -270,6 +283,7 @@ impl Resolver<'_> {
         let overrides = evaluator.overrides(file, *end, &name, |other| {
             self.name_of(other, file, found).0
         });
+
         let label = if definition.sql {
             text.sql_label(*end)
         } else {
@@ -280,10 +294,12 @@ impl Resolver<'_> {
             _ if definition.likely || definition.possible => Certainty::Likely,
             _ => Certainty::Library,
         };
+
         let expires = pattern.api.risk == Risk::Expires && !definition.sql;
         let expiry = expires
             .then(|| self.codebase.expiry(file, arguments, definition))
             .flatten();
+
         let call = self.call(file, *end, arguments, pattern.api.clone(), certainty, name);
         // A table with a column of names has a lock for each of them.
         let has_open_name =
@@ -308,11 +324,13 @@ impl Resolver<'_> {
                 && !name.0.is_empty()
                 && known.name.expression() != name.expression()
         };
+
         let on_line = || {
             self.by_line
                 .get(&(file, text.line(end)))
                 .filter(|id| !is_other_lock(&self.calls[**id]))
         };
+
         self.by_end.get(&(file, end)).or_else(on_line).copied()
     }
 
@@ -332,6 +350,7 @@ impl Resolver<'_> {
             },
             definition,
         ) = (found, &found.pattern.definition);
+
         let name = if let Some(name) = &found.captured {
             match definition.sql.then(|| evaluator.row_key(file, arguments)) {
                 Some(Some(key)) => key,
@@ -366,6 +385,7 @@ impl Resolver<'_> {
             }
             name.unwrap_or_default()
         };
+
         let is_command =
             definition.needs_lock_word || definition.sql && pattern.api.risk != Risk::Transaction;
         (
@@ -393,6 +413,7 @@ impl Resolver<'_> {
         }
 
         let text = self.codebase.text(file);
+
         let name = scope.owner.or_else(|| text.query_name(found.end));
         let name = name.unwrap_or_else(|| {
             let file = identity::file_name(&self.codebase.files[file].name);
@@ -442,6 +463,7 @@ impl Resolver<'_> {
         {
             return None;
         }
+
         let site = |file: FileId, end: usize, name: &NameTemplate| {
             let text = self.codebase.text(file);
             let place = SourceLocation {
@@ -455,6 +477,7 @@ impl Resolver<'_> {
                 lock: name.show(),
             }
         };
+
         let (name, kind) = self.name_of(&Evaluator::new(self.codebase), file, found);
         let mut sites = vec![site(file, found.end, &name)];
         if let Some(helper) = follow
@@ -472,6 +495,7 @@ impl Resolver<'_> {
                 sites.push(site(caller.file, caller.end, &bound));
             }
         }
+
         let (owner, taker) = self.taker(file, found);
         Some(PossibleLock {
             name: qualified(owner, taker),
@@ -493,6 +517,7 @@ impl Resolver<'_> {
             wrappers,
             ..Explained::default()
         };
+
         for call in &self.calls {
             let scope = self.codebase.text(call.file).scope(call.end);
             if let Some(function) = scope.function {
@@ -505,6 +530,7 @@ impl Resolver<'_> {
                     .extend(call.helper.is_none().then_some(function));
             }
         }
+
         explained.handles.extend(
             self.handles
                 .iter()
@@ -527,6 +553,7 @@ impl Resolver<'_> {
                 r"\A\)\s*(?:\.|->)(?i:(?:force_?)?(?:unlock|release)|(?:is_?)?locked|isHeld|remainTime)",
             )
         });
+
         let text = self.codebase.text(file);
         let scope = text.scope(end);
         let topic = scope.owner.unwrap_or_else(|| self.codebase.topic(file));
@@ -540,6 +567,7 @@ impl Resolver<'_> {
         } else {
             Role::Takes
         };
+
         Call {
             file,
             end,
@@ -579,9 +607,11 @@ impl Resolver<'_> {
                     .likely_name(call.file, &list)
                     .is_some()
             });
+
         let receiver = text
             .receiver(text.word_before(call.end).start)
             .map(|name| text.text(name));
+
         !has_key
             && receiver.is_some_and(|name| {
                 text.assigned_name(call.end).as_ref() != Some(&name)
@@ -596,12 +626,14 @@ impl Resolver<'_> {
         if self.uses_handle(&self.calls[id]) {
             self.calls[id].role = Role::Secondary;
         }
+
         let call = &self.calls[id];
         // An election runs for the whole process, whoever starts it.
         let is_election = &*call.api.store == "Lease" && call.name.is_specific();
         if call.role != Role::Takes || is_election || chain(&self.calls, id).count() == MAX_DEPTH {
             return;
         }
+
         let Some(helper) = Helper::around(
             self.codebase,
             call.file,
@@ -612,6 +644,7 @@ impl Resolver<'_> {
         ) else {
             return;
         };
+
         let earlier = self.helpers.entry(helper.place()).or_default();
         let is_fixed = call.name.is_specific() && !helper.is_generic(&call.name);
         let has_other_shape = |first: &CallId| call.name.shape() != self.calls[*first].name.shape();
@@ -621,12 +654,14 @@ impl Resolver<'_> {
             // The helper takes another lock, which its callers do not show.
             return;
         }
+
         let is_same_lock = |other: &CallId| {
             let other = &self.calls[*other];
             [call.kind, other.kind].contains(&CallKind::Row)
                 || !helper.has_other_key(&call.name, &other.name)
         };
         let same = earlier.iter().copied().find(is_same_lock);
+
         if let Some(same) = same {
             self.calls[id].is_used = self.calls[same].is_used;
         } else {
@@ -642,6 +677,7 @@ impl Resolver<'_> {
                     || self.add_caller(id, &helper, &caller);
             }
         }
+
         self.calls[id].helper = Some(helper);
     }
 
@@ -650,6 +686,7 @@ impl Resolver<'_> {
         let taking = || self.calls.iter().filter(|call| call.role == Role::Takes);
         let shapes: HashSet<_> = taking().map(|call| call.name.shape()).collect();
         let stores: HashSet<_> = taking().map(|call| call.api.store.clone()).collect();
+
         for call in self
             .calls
             .iter_mut()
@@ -680,11 +717,13 @@ impl Resolver<'_> {
             expiry,
             ..
         } = &self.calls[inner];
+
         let evaluator = Evaluator::new(self.codebase);
         let name = self.bind(&evaluator, helper, inner_name, *kind, caller);
         let overrides = evaluator.overrides(caller.file, caller.end, &name, |other| {
             self.bind(other, helper, inner_name, *kind, caller)
         });
+
         let selects_row =
             *kind == CallKind::Row && helper.row_parameter().is_some_and(|own| own.name != "id");
         let is_unchanged = name.shape() == inner_name.shape();
@@ -696,6 +735,7 @@ impl Resolver<'_> {
                 &caller.arguments,
             )
         });
+
         let mut call = Call {
             kind: if *kind == CallKind::Row && is_unchanged {
                 CallKind::Row
@@ -715,6 +755,7 @@ impl Resolver<'_> {
                 name,
             )
         };
+
         // A call has a site for each lock of its helper.
         let locks = self
             .helpers
@@ -728,6 +769,7 @@ impl Resolver<'_> {
                 .is_some_and(|first| *first != inner && locks.contains(first))
                 && known.name.expression() != call.name.expression()
         };
+
         let known = self.known_call(caller.file, caller.end, &call.name);
         let Some(known) = known.filter(|known| !is_other_lock(&self.calls[*known])) else {
             call.label = text.label(
@@ -739,14 +781,17 @@ impl Resolver<'_> {
             self.add(call);
             return true;
         };
+
         if chain(&self.calls, inner).any(|id| id == known) {
             return false;
         }
+
         let known = &mut self.calls[known];
         let is_library = known.certainty == Certainty::Library && known.reaches.is_empty();
         if is_library && caller.evidence == CallEvidence::Name {
             return false;
         }
+
         let is_shown = known.reaches.is_empty()
             || !call.name.is_resolved()
             || known.name.shape() == call.name.shape();
@@ -763,6 +808,7 @@ impl Resolver<'_> {
             }
             known.expiry = call.expiry;
         }
+
         known.reaches.push(inner);
         is_shown
     }
@@ -778,6 +824,7 @@ impl Resolver<'_> {
     ) -> NameTemplate {
         let text = self.codebase.text(caller.file);
         let parameters = &helper.function.parameters;
+
         // A local function uses the variables of the function around it.
         if parameters.is_empty()
             && caller.file == helper.file
@@ -785,6 +832,7 @@ impl Resolver<'_> {
         {
             return name.clone();
         }
+
         if kind == CallKind::Row {
             let argument = helper
                 .row_parameter()
@@ -794,6 +842,7 @@ impl Resolver<'_> {
                 .filter(NameTemplate::is_specific)
                 .unwrap_or_else(|| name.clone());
         }
+
         if helper.usage == Usage::Call
             && parameters
                 .iter()
@@ -803,6 +852,7 @@ impl Resolver<'_> {
                 evaluator.argument(caller.file, &caller.arguments, &helper.function, source)
             });
         }
+
         // The key takes a way that is not visible, such as a field or the parameter of a query.
         let takes_key = helper.is_generic(name) || !name.is_specific() && parameters.is_empty();
         let by_parameter = || {
@@ -813,6 +863,7 @@ impl Resolver<'_> {
         };
         let likely =
             || by_parameter().or_else(|| evaluator.likely_name(caller.file, &caller.arguments));
+
         let mut key = takes_key.then(likely).flatten();
         match key {
             Some(key) if !name.is_specific() => key,
@@ -827,6 +878,7 @@ impl Resolver<'_> {
         let is_outermost =
             |call: &Call| call.helper.is_none() || !call.is_used && !call.is_generic();
         let all = || (0..self.calls.len()).filter(takes_lock);
+
         let mut sites: HashMap<_, _> = all()
             .filter(|id| is_outermost(&self.calls[*id]))
             .map(|id| (id, None))
@@ -835,6 +887,7 @@ impl Resolver<'_> {
             .keys()
             .flat_map(|id| reached(&self.calls, *id))
             .collect();
+
         // The generic helpers of one file are variants of one lock, unless each model has its own keys.
         let family = |call: &Call| {
             let owner = call.helper.as_ref().and_then(|helper| helper.owner.clone());
@@ -845,6 +898,7 @@ impl Resolver<'_> {
         };
         let mut served_families: HashSet<_> =
             served.iter().map(|id| family(&self.calls[*id])).collect();
+
         let mut outermost: HashMap<_, _> = HashMap::new();
         for id in all() {
             outermost.extend(
@@ -853,6 +907,7 @@ impl Resolver<'_> {
                     .zip(self.calls[id].helper.as_ref()),
             );
         }
+
         for id in all().filter(|id| !served.contains(id) && self.calls[*id].reaches.is_empty()) {
             let call = &self.calls[id];
             let is_followed = |helper: &Helper| {
@@ -871,6 +926,7 @@ impl Resolver<'_> {
                 });
             }
         }
+
         let describer = Sites::new(self.codebase, &self.calls, clients);
         let (mut selected, mut internals) = (Vec::new(), Vec::new());
         for id in 0..self.calls.len() {
@@ -884,6 +940,7 @@ impl Resolver<'_> {
                 None => internals.push(describer.describe(id)),
             }
         }
+
         selected.extend(all().flat_map(|id| describer.describe_overrides(id)));
         Sites::identify(&mut selected);
         (selected, internals)
@@ -913,13 +970,16 @@ impl SourceText<'_> {
         static SCHEDULED: LazyRegex =
             LazyLock::new(|| compile(r#"\b(?:command|job)\(\s*(?:new )?["']?([^"'(),]+)[^;]*\z"#));
         static NEXT: LazyRegex = LazyLock::new(|| compile(r"\b(?:class|def|void|Task)\s+(\w+)"));
+
         let group = |pattern: &LazyRegex, text: &[u8]| {
             Some(lossy(pattern.as_ref()?.captures(text)?.get(1)?.as_bytes()))
         };
+
         let line = self.bare[self.line_start(at)..at].trim_ascii_start();
         let next = matches!(line.first(), Some(b'@' | b'['))
             .then(|| group(&NEXT, &self.bare[at..self.bare.len().min(at + 400)]));
         let owner = self.scope(at).owner;
+
         match (next.flatten(), owner) {
             (Some(next), Some(owner)) => Some(format!("{owner}.{next}")),
             (next, owner) => next

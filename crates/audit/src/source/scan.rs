@@ -61,12 +61,14 @@ pub(crate) fn decode(mut text: Vec<u8>) -> Vec<u8> {
         let units: Vec<_> = rest.as_chunks().0.iter().copied().map(unit).collect();
         text = String::from_utf16_lossy(&units).into_bytes();
     }
+
     let lone: Vec<_> = memchr::memchr_iter(b'\r', &text)
         .filter(|at| text.get(at + 1) != Some(&b'\n'))
         .collect();
     for at in lone {
         text[at] = b'\n';
     }
+
     text
 }
 
@@ -82,9 +84,11 @@ pub fn scan(patterns: &Patterns, language: Language, file: &Arc<str>, raw: Vec<u
     let allows = |condition: &Option<Regex>, text: &[u8]| {
         condition.as_ref().is_none_or(|own| own.is_match(text))
     };
+
     let mut occurring = patterns.occurring(language, &raw);
     occurring.retain(|pattern| allows(&pattern.expressions().file, &raw));
     let candidates = mentions::candidates(language, &raw);
+
     let (mut matches, mut mentions) = (Vec::new(), Vec::new());
     if !occurring.is_empty() || !candidates.is_empty() {
         let text = SourceText::new(language, &raw);
@@ -101,6 +105,7 @@ pub fn scan(patterns: &Patterns, language: Language, file: &Arc<str>, raw: Vec<u
             matches.extend(found.filter_map(|found| text.matched(pattern, &found, file)));
         }
     }
+
     FileScan {
         name: file.clone(),
         language,
@@ -115,6 +120,7 @@ impl SourceText<'_> {
     fn matched(&self, pattern: &Arc<Pattern>, groups: &Captures<'_>, file: &str) -> Option<Match> {
         let (definition, expressions) = (&pattern.definition, pattern.expressions());
         let found = groups.get(0)?.range();
+
         // A pattern can end with a bracket, a quote or a space, to test what follows the name.
         let end = found.start
             + self.code[found.clone()]
@@ -124,6 +130,7 @@ impl SourceText<'_> {
         if (self.bare[end - 1] == IN_STRING) != definition.sql {
             return None;
         }
+
         let arguments = if definition.sql {
             self.rest_of_statement(end)?
         } else {
@@ -136,6 +143,7 @@ impl SourceText<'_> {
             self.argument_list(end)
                 .or_else(|| is_bare_call.then_some(end..end))?
         };
+
         if expressions
             .arguments
             .as_ref()
@@ -144,6 +152,7 @@ impl SourceText<'_> {
         {
             return None;
         }
+
         if let Some(condition) = &expressions.function {
             let function = self.functions_around(end).into_iter().next();
             let code = function.map_or_else(
@@ -152,6 +161,7 @@ impl SourceText<'_> {
             );
             condition.find(&self.code[code])?;
         }
+
         let captured = groups.name("name").map(|name| lossy(name.as_bytes()));
         let found = Match {
             pattern: pattern.clone(),
@@ -160,6 +170,7 @@ impl SourceText<'_> {
             captured,
             is_possible: definition.possible,
         };
+
         if definition.needs_lock_word {
             self.judge_key(found, file)
         } else {
@@ -177,6 +188,7 @@ impl SourceText<'_> {
                 self.scope(found.end).start,
             )
             .unwrap_or_default();
+
         if names::is_marker(&key) {
             return None;
         }
@@ -189,11 +201,13 @@ impl SourceText<'_> {
     /// and for a function that is only mentioned.
     fn rest_of_statement(&self, at: usize) -> Option<Range<usize>> {
         static END: LazyRegex = LazyLock::new(|| compile(r"</(?:update|insert|select)|[^t];"));
+
         if memchr::memmem::find(&self.code[self.line_start(at)..at], b"-- ").is_some()
             || self.code[at..].starts_with(b"()")
         {
             return None;
         }
+
         let length = self.bare[at..]
             .iter()
             .take(2000)
@@ -215,6 +229,7 @@ impl SourceText<'_> {
         let stem = Path::new(file)
             .file_stem()
             .map(|stem| stem.to_string_lossy());
+
         let nearby = [
             Some(&*statement),
             Some(key),
@@ -222,6 +237,7 @@ impl SourceText<'_> {
             scope.owner.as_deref(),
             stem.as_deref(),
         ];
+
         nearby.into_iter().flatten().any(names::suggests_exclusion)
             || names::suggests_work(key)
             || self.is_deleted_afterwards(found)
@@ -234,10 +250,12 @@ impl SourceText<'_> {
         });
         static ON_ERROR: LazyRegex =
             LazyLock::new(|| compile(r"\A\s*(?:except|rescue|catch)\b|err != nil"));
+
         let choices = &found.pattern.definition.name;
         let Some(key) = self.argument(&found.arguments, choices) else {
             return false;
         };
+
         let own = self.scope(found.end).start;
         let rest = &self.bare[found.end..self.bare.len().min(found.end + 8192)];
         DELETE
@@ -266,6 +284,7 @@ impl SourceText<'_> {
         {
             start = above.start;
         }
+
         let mut comments = Map::new();
         let lines = &self.raw[start..self.line_end(at)];
         for found in memchr::memmem::find_iter(lines, suppress::PREFIX).map(|found| start + found) {
@@ -281,6 +300,7 @@ impl SourceText<'_> {
                 comments.insert(name.trim().to_owned(), value.into());
             }
         }
+
         suppress::read(Some(&comments))
     }
 }

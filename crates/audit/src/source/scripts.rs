@@ -46,6 +46,7 @@ pub(super) fn runs(codebase: &Codebase<'_>, file: FileId, at: usize) -> Vec<Scri
         }
         uses.truncate(MAX_OCCURRENCES);
     }
+
     runs
 }
 
@@ -83,6 +84,7 @@ fn uses_of(codebase: &Codebase<'_>, file: FileId, at: usize, name: &str) -> Vec<
         !defines_it(*found)
             && (*other == file || !text.occurrences(name.as_bytes()).any(defines_it))
     });
+
     uses
 }
 
@@ -122,6 +124,7 @@ impl SourceText<'_> {
                 .filter(|method| is_match(&RUN, &self.bare[end + 1..*method])),
             _ => None,
         };
+
         if let Some(called) = called {
             return Some((called, self.keys(self.argument_list(called)?)));
         }
@@ -130,6 +133,7 @@ impl SourceText<'_> {
         if !is_match(&RUN, &self.bare[self.word_before(open)]) {
             return None;
         }
+
         let list = self.argument_list(open)?;
         let mut arguments = self.split(list.clone(), b',').into_iter();
         let after_script = arguments.find(|argument| argument.start > at);

@@ -67,17 +67,20 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         let call = &self.calls[id];
         let (text, own) = (self.codebase.text(call.file), self.reference(id));
         let reached = reached(self.calls, id);
+
         let mut suppressions = text.suppressions(call.end);
         for inner in reached.iter().map(|id| &self.calls[*id]) {
             suppressions
                 .0
                 .extend(self.codebase.text(inner.file).suppressions(inner.end).0);
         }
+
         // The innermost call that does not leave the choice of the lock to its caller.
         let chooses =
             |id: &CallId| self.calls[*id].helper.is_some() && !self.calls[*id].is_generic();
         let origin = chain(self.calls, id).skip(1).filter(chooses).last();
         let library = &self.calls[chain(self.calls, id).last().unwrap_or(id)];
+
         LockSite {
             place: SourceLocation {
                 file: own.file.clone(),
@@ -145,6 +148,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             &self.codebase.files[call.file].name,
         );
         let scope = text.scope(call.end);
+
         if call.kind == CallKind::Job {
             let key = scope.owner_line.start.to_string();
             return Subject::Function {
@@ -153,6 +157,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
                 key,
             };
         }
+
         // Overloads and anonymous functions share a name.
         let key = format!("{} {}", scope.start, call.name.expression());
         let parts: Vec<_> = scope
@@ -165,6 +170,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         } else {
             parts.join(".")
         };
+
         Subject::Function {
             name,
             file: file.clone(),
@@ -176,6 +182,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
     fn clients(&self, call: &Call) -> StoreClients {
         let (own, scan) = (self.imports(call.file), &self.codebase.files[call.file]);
         let mut project = self.projects.around(scan.language, &scan.name);
+
         if !project.has_database() {
             let (language, mut programs) = (
                 scan.language.family(),
@@ -184,6 +191,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             let directory = programs
                 .next()
                 .map_or_else(|| Path::new(""), |(directory, _)| directory);
+
             let search = || {
                 let files = self.codebase.files.iter().enumerate();
                 let files = files.filter(|(_, other)| {
@@ -196,6 +204,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
                     })
                     .without_sqlite()
             };
+
             project = project.and(
                 *self
                     .programs
@@ -204,6 +213,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
                     .or_insert_with(search),
             );
         }
+
         StoreClients::of_lock(own, &call.api.store, project)
     }
 

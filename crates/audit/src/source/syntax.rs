@@ -86,6 +86,7 @@ impl SourceText<'_> {
                 .unwrap_or_else(|| self.line_end(open));
             Some(open + 1..close)
         };
+
         match (self.language, rest) {
             (Language::Ruby, [b'!' | b'?', b'!' | b'?', ..])
             | (Language::Ruby | Language::Kotlin, [b' ', b'{', ..]) => Some(at..at),
@@ -116,11 +117,13 @@ impl SourceText<'_> {
             .into_iter()
             .chain(arrow)
             .find_map(|dot| before.strip_suffix(dot))?;
+
         let mut depth = 0;
         let last = before.iter().rposition(|byte| {
             depth += i32::from(b")]".contains(byte)) - i32::from(b"([".contains(byte));
             depth == 0 && is_word(*byte)
         });
+
         Some(last.map_or(at..at, |last| self.word_before(from + last + 1)))
     }
 
@@ -151,6 +154,7 @@ impl SourceText<'_> {
     pub(super) fn split(&self, range: Range<usize>, separator: u8) -> Vec<Range<usize>> {
         let mut parts = Vec::new();
         let (mut start, mut depth) = (range.start, 0);
+
         for at in range.clone() {
             let byte = self.bare[at];
             depth += i32::from(b"([{".contains(&byte)) - i32::from(b")]}".contains(&byte));
@@ -160,6 +164,7 @@ impl SourceText<'_> {
             }
         }
         parts.push(start..range.end);
+
         let trim = |part: Range<usize>| {
             let start = part.end - self.bare[part.clone()].trim_ascii_start().len();
             start..start + self.bare[part].trim_ascii().len()
@@ -177,6 +182,7 @@ impl SourceText<'_> {
             LazyLock::new(|| compile(r"^\s*(import|from|use|class|module)\s"));
         // `defined_function` misses a method whose parameters have such defaults as `this.size`.
         static METHOD: LazyRegex = LazyLock::new(|| compile(r"\A\s*\w+\([^()]*\)\s*\{"));
+
         let line = self.line_start(name.start)..self.line_end(name.end);
         let is_method = self.language.family() == Language::JavaScript
             && self.bare[line.start..name.start].trim_ascii().is_empty()
@@ -225,6 +231,7 @@ impl SourceText<'_> {
         static CSHARP_TYPE: LazyRegex =
             LazyLock::new(|| compile(r"\b(?:class|record|struct)\s+[A-Z]\w+"));
         static PHP: LazyRegex = LazyLock::new(|| compile(r"\bfunction\s+&?(\w+)\s*\("));
+
         let text = &self.bare[line.clone()];
         let find = |pattern| first_group(pattern, text, line.start);
         let name = match self.language {
@@ -237,6 +244,7 @@ impl SourceText<'_> {
             Language::Php => find(&PHP),
             _ => find(&KEYWORD),
         };
+
         name.filter(|name| {
             !matches!(
                 &self.bare[name.clone()],
@@ -250,6 +258,7 @@ impl SourceText<'_> {
         static NAME: LazyRegex = LazyLock::new(|| {
             compile(r#"--\s*:?name:?\s+(\w+)|<(?:select|update|insert)\s[^>]*?\bid\s*=\s*"(\w+)"#)
         });
+
         let from = at.saturating_sub(4096);
         let outside = self.bare[from..at]
             .iter()
@@ -257,6 +266,7 @@ impl SourceText<'_> {
         let from = outside
             .filter(|_| !self.language.is_queries())
             .map_or(from, |outside| from + outside);
+
         let last = NAME.as_ref()?.captures_iter(&self.raw[from..at]).last()?;
         last.iter()
             .skip(1)
@@ -273,12 +283,14 @@ impl SourceText<'_> {
                 r"|^func \((?:\w+ )?\*?(\w+)",
             ))
         });
+
         if self.language.is_queries() {
             return CodeScope {
                 function: self.query_name(at),
                 ..CodeScope::default()
             };
         }
+
         let mut scope = CodeScope {
             start: self.line_start(at),
             ..CodeScope::default()
@@ -293,6 +305,7 @@ impl SourceText<'_> {
                 }
                 scope.definitions.extend(defined);
             }
+
             scope.owner = first_group(&OWNER, &self.bare[line.clone()], line.start)
                 .map(|name| self.text(name));
             scope.owner_line = line;
@@ -300,6 +313,7 @@ impl SourceText<'_> {
                 break;
             }
         }
+
         scope
     }
 
@@ -316,6 +330,7 @@ impl SourceText<'_> {
     /// The function that contains the code at `at`, or that an annotation there belongs to.
     pub(super) fn function_name(&self, at: usize) -> Option<String> {
         const MAX_LINES: usize = 16;
+
         let next = |line: &Range<usize>| {
             (line.end < self.raw.len()).then(|| line.end + 1..self.line_end(line.end + 1))
         };
@@ -325,6 +340,7 @@ impl SourceText<'_> {
                 .take(MAX_LINES)
                 .find_map(|line| self.defined_function(line))
         });
+
         annotated
             .flatten()
             .map(|name| self.text(name))
@@ -336,6 +352,7 @@ impl SourceText<'_> {
         static TARGET: LazyRegex = LazyLock::new(|| {
             compile(r"(\w+)(?:, \w+)*(?:[?!]?: *[\w.<>\[\] |?]+?)? *(?::|\|\||\?\?)?=(?:[^=>]|\z)")
         });
+
         let start = self.line_start(at);
         // The value can begin on the next line.
         let is_continued = self.bare[start.saturating_sub(8)..start]
@@ -346,6 +363,7 @@ impl SourceText<'_> {
         } else {
             start
         };
+
         first_group(&TARGET, &self.bare[start..at], start).map(|name| self.text(name))
     }
 

@@ -144,6 +144,7 @@ impl NameTemplate {
                 .is_some_and(|(root, _)| !names::is_self(root)),
             Part::Variable { .. } => false,
         };
+
         let is_text = self.0.iter().all(|part| matches!(part, Part::Text(_)));
         self.is_specific() && !self.hides_text() && (is_text || self.0.iter().any(is_own))
     }
@@ -172,6 +173,7 @@ impl NameTemplate {
             },
             _ => vec![part.clone()],
         };
+
         Self(self.0.iter().flat_map(replace).take(64).collect())
     }
 
@@ -183,6 +185,7 @@ impl NameTemplate {
                 parts.push(part);
                 continue;
             };
+
             let mut rest = text.as_str();
             while let Some(start) = rest.find(['%', '{'])
                 && let Some(length) = rest[start + 1..].find(|c: char| !c.is_ascii_digit())
@@ -212,6 +215,7 @@ impl NameTemplate {
             }
             parts.push(Part::Text(rest.to_owned()));
         }
+
         Self(parts)
     }
 

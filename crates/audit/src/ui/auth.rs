@@ -90,18 +90,22 @@ impl Authenticator {
         }) {
             return AuthOutcome::WrongHost;
         }
+
         if ![Method::GET, Method::HEAD].contains(&request.method) {
             return AuthOutcome::MethodNotAllowed;
         }
+
         if self.relative_path(request.uri.path()).is_none() {
             return AuthOutcome::Unauthorized;
         }
+
         let key = request
             .uri
             .query()
             .unwrap_or_default()
             .split('&')
             .find_map(|part| part.strip_prefix("key="));
+
         let cookies = request
             .headers
             .get_all(COOKIE)
@@ -110,6 +114,7 @@ impl Authenticator {
             .flat_map(|header| header.split(';'));
         let mut session_tokens =
             cookies.filter_map(|cookie| cookie.trim().strip_prefix("fencedlock="));
+
         match (
             session_tokens.any(|session_token| secrets_match(session_token, &self.session_token)),
             key,

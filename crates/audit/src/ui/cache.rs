@@ -121,6 +121,7 @@ impl CacheState {
                 truncate_to_seconds(*synced_at)
             ))
         });
+
         stale.chain(self.notes.iter().cloned()).collect()
     }
 
@@ -149,9 +150,11 @@ impl ClusterCache {
             .await?
             .into_iter()
             .partition(|entry| id(entry).is_some());
+
         let installation = reader
             .installation(admission_guards(declared.iter()).into_values().collect())
             .await;
+
         let state = CacheState {
             installation,
             declared: declared
@@ -168,6 +171,7 @@ impl ClusterCache {
                 .into(),
             errors: BTreeMap::new(),
         };
+
         let state = Arc::new(Mutex::new(state));
         let version = watch::Sender::new(1);
         Ok(Self {
@@ -199,6 +203,7 @@ impl ClusterCache {
     pub fn evaluate(&self) -> (Assessment, Coverages) {
         let now = Timestamp::now();
         let state = self.state.lock().clone();
+
         let items = state
             .declared
             .values()
@@ -211,6 +216,7 @@ impl ClusterCache {
             .iter()
             .map(|(id, (_, times))| (id.clone(), times.clone()))
             .collect();
+
         let input = AuditInput::from_cluster(
             self.reader.describe(),
             items,
@@ -218,6 +224,7 @@ impl ClusterCache {
             &state.installation,
             now,
         );
+
         let options = AuditOptions {
             now,
             soon: WARNING_PERIOD,
@@ -225,6 +232,7 @@ impl ClusterCache {
             baseline: None,
             severities: BTreeMap::new(),
         };
+
         let (mut assessment, coverages) = input.evaluate(&options);
         assessment.unread.extend(state.warnings(now));
         assessment.is_old |= state.is_stale();
@@ -252,10 +260,12 @@ impl ClusterCache {
                     .values()
                     .map(|(entry, _)| &**entry),
             );
+
             let mut installation = self
                 .reader
                 .installation(guards.into_values().collect())
                 .await;
+
             let mut state = self.state.lock();
             installation.keep_faults_of(&state.installation);
             if std::mem::replace(&mut state.installation, installation) != state.installation {
@@ -283,6 +293,7 @@ impl ClusterCache {
             state.lock().synced_at.insert(category, Timestamp::now());
             watch_started.store(true, Ordering::Relaxed);
         });
+
         let mut backoff = WATCH_BACKOFF.build();
         loop {
             let config = watcher::Config::default().timeout(WATCH_TIMEOUT_SECONDS);
@@ -317,6 +328,7 @@ impl ClusterCache {
                     Err(_) => {}
                 }
             }
+
             // Reset the backoff only if a watch started. A successful list is not enough, because lists are
             // the expensive part.
             if is_watched.swap(false, Ordering::Relaxed) {
@@ -352,6 +364,7 @@ impl ClusterCache {
                 }
             }
         }
+
         self.changed.notify_one();
     }
 
@@ -370,6 +383,7 @@ impl ClusterCache {
                     .await
                     .is_err()
             {}
+
             let started_at = Timestamp::now();
             let mut reader = self.reader.fresh();
             self.state
@@ -377,6 +391,7 @@ impl ClusterCache {
                 .declared
                 .values()
                 .for_each(|(entry, _)| reader.record_declaration(entry));
+
             match reader.list_inventory(&ProgressBar::hidden()).await {
                 Ok(undeclared) => {
                     let mut state = self.state.lock();
@@ -392,6 +407,7 @@ impl ClusterCache {
                         .insert(UNDECLARED, error.to_string()),
                 ),
             }
+
             self.changed.notify_one();
         }
     }

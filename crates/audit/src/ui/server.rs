@@ -85,6 +85,7 @@ impl UiServer {
         self.cache.page_requested.notify_one();
         let filter = Filter::from_query(query);
         let evaluated = self.assessment().await?;
+
         let render = move || {
             let (assessment, coverages) = &*evaluated;
             page::render(
@@ -169,6 +170,7 @@ async fn handle_request(State(server): State<Arc<UiServer>>, request: Request) -
         )
             .into_response(),
     };
+
     let policy = page::content_security_policy(PageMode::Served);
     let headers = [
         (CONTENT_SECURITY_POLICY, policy.as_str()),
@@ -177,6 +179,7 @@ async fn handle_request(State(server): State<Arc<UiServer>>, request: Request) -
         (CACHE_CONTROL, "no-store"),
         (X_FRAME_OPTIONS, "DENY"),
     ];
+
     (
         headers,
         [("cross-origin-resource-policy", "same-origin")],

@@ -74,6 +74,7 @@ impl Kind {
                     .collect();
             }
         };
+
         let paragraph = |text: &'static str| {
             text.trim()
                 .split_once("\n\n")
@@ -89,6 +90,7 @@ impl Kind {
                 advice,
             }
         };
+
         text.trim_start_matches("## ")
             .split("\n## ")
             .map(entry)
@@ -131,6 +133,7 @@ pub fn lookup(name: &str) -> Vec<Entry> {
     if !exact.is_empty() {
         return exact;
     }
+
     let name = normalized(name);
     let has_number = |entry: &Entry| {
         entry
@@ -153,6 +156,7 @@ pub fn suggestions(name: &str) -> Vec<&'static str> {
             (is_part || distance <= (typed.len() / 4).max(1)).then_some((distance, entry.name))
         })
         .collect();
+
     close.sort_unstable();
     close.dedup();
     close

@@ -44,6 +44,7 @@ impl LeaseUse {
             .as_object()
             .into_iter()
             .flat_map(Map::keys);
+
         let owner_kind = text("/metadata/ownerReferences/0/kind");
         let owner = owner_kind.zip(text("/metadata/ownerReferences/0/name"));
         is_lock(namespace, labels.map(String::as_str), owner_kind).then(|| Self {
@@ -64,15 +65,18 @@ impl LeaseUse {
         } else {
             format!("is held by {:?}", shorten(&self.holder, 80))
         };
+
         let owner = self
             .owner
             .as_deref()
             .or_else(|| catalog().application_for_lease(name));
         let owner = owner.map(|owner| format!(" ({owner})")).unwrap_or_default();
+
         let since = self
             .created
             .map(|since| format!(", was created on {}", utc_date(since)))
             .unwrap_or_default();
+
         let transitions = format!(
             ", changed holder {} {}",
             self.transitions,
@@ -82,6 +86,7 @@ impl LeaseUse {
                 "times"
             }
         );
+
         format!("{holder}{owner}{since}{transitions}")
     }
 }

@@ -55,6 +55,7 @@ pub fn read(annotations: Option<&Map<String, Value>>) -> (Vec<Suppression>, Vec<
             ),
         }
     }
+
     (suppressions, findings)
 }
 
@@ -62,11 +63,13 @@ fn parse_suppression(id: &str, value: &Value) -> Result<Suppression, String> {
     let rule = catalogue::by_id(id).ok_or_else(|| {
         format!("unknown rule {id:?}: list the rules with fencedlock audit --explain")
     })?;
+
     if catalogue::cannot_be_suppressed(rule) {
         return Err(format!(
             "{id} cannot be suppressed: fencedlock audit --explain {id}"
         ));
     }
+
     let usage =
         "a suppression needs an expiry date and a reason, as in \"until 2027-03-31: REASON\"";
     let text = value.as_str().ok_or(usage)?;
@@ -75,18 +78,22 @@ fn parse_suppression(id: &str, value: &Value) -> Result<Suppression, String> {
         .strip_prefix("until ")
         .and_then(|rest| rest.split_once(':'))
         .ok_or(usage)?;
+
     let date = date.trim();
     // Accept only YYYY-MM-DD: a time of day would be truncated, and a number without dashes may be a typo.
     let parsed = Date::from_str(date)
         .ok()
         .filter(|read| read.to_string() == date);
     let date = parsed.ok_or_else(|| format!("{:?} is not a date: {usage}", shorten(date, 64)))?;
+
     let reason = reason.trim();
     if reason.is_empty() {
         return Err(usage.into());
     }
+
     let until =
         end_of_day(date).ok_or_else(|| format!("{date} is too far in the future: {usage}"))?;
+
     Ok(Suppression {
         rule,
         until,

@@ -124,6 +124,7 @@ impl RequiredException {
             self.namespaced
                 .then(|| format!("namespace: {}", json!(pod_namespace))),
         );
+
         format!(
             "{{{}, names: [{}], reason: {}}}",
             fields.join(", "),
@@ -168,6 +169,7 @@ impl KnownController {
                     .unwrap_or(default)
             },
         );
+
         let missing = |required: &RequiredException| {
             let names: Vec<_> = required
                 .names
@@ -177,6 +179,7 @@ impl KnownController {
             (!required.is_covered_by(declared, pod_namespace, &names))
                 .then(|| required.to_yaml(pod_namespace, &names))
         };
+
         self.exceptions.iter().filter_map(missing).collect()
     }
 

@@ -142,6 +142,7 @@ impl SystemCatalog {
     fn new(systems: Vec<System>) -> Self {
         let mut all = Self::default();
         let mut keys = BTreeSet::<String>::new();
+
         for System {
             name: system,
             locks,
@@ -158,6 +159,7 @@ impl SystemCatalog {
             all.charts.extend(charts);
             all.source
                 .extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
+
             let mut entries = vec![
                 (never, Vec::new(), EntryKind::Never),
                 (poolers, Vec::new(), EntryKind::Pooler),
@@ -177,6 +179,7 @@ impl SystemCatalog {
                 }));
                 entries.push((when, unless, kind));
             }
+
             for SingleInstanceEntry {
                 when,
                 unless,
@@ -186,6 +189,7 @@ impl SystemCatalog {
             {
                 entries.push((when, unless, EntryKind::SingleInstance { why, fix }));
             }
+
             for (when, unless, kind) in entries.into_iter().filter(|(when, ..)| !when.is_empty()) {
                 keys.extend(
                     when.iter()
@@ -202,16 +206,19 @@ impl SystemCatalog {
                 });
             }
         }
+
         all.signs.build_prefilter(
             keys.iter()
                 .map(|key| key.split('=').next().unwrap_or_default()),
         );
+
         all.by_sign = vec![Vec::new(); usize::from(all.signs.count()) + 1];
         for (index, entry) in all.entries.iter().enumerate() {
             for part in entry.when.iter().flatten() {
                 all.by_sign[usize::from(part.sign)].push(index);
             }
         }
+
         all
     }
 
@@ -246,6 +253,7 @@ impl SystemCatalog {
             .flat_map(|sign| &self.by_sign[usize::from(sign)])
             .copied()
             .collect();
+
         let holds = |line: &&Vec<SignMatcher>| line.iter().all(|part| part.matches(view));
         let mut matched = ContainerMatch::default();
         for entry in entries.into_iter().map(|index| &self.entries[index]) {
@@ -257,6 +265,7 @@ impl SystemCatalog {
                     || !line.iter().any(|part| part.is_image)
                     || line.iter().any(|part| part.presence_only)
             };
+
             let Some(line) = entry
                 .when
                 .iter()
@@ -266,6 +275,7 @@ impl SystemCatalog {
             else {
                 continue;
             };
+
             match &entry.kind {
                 EntryKind::Lock(definition) => {
                     matched.locks.push(resolve_lock(
@@ -287,6 +297,7 @@ impl SystemCatalog {
                 EntryKind::Never => matched.takes_no_lock = true,
             }
         }
+
         matched.locks = distinct(&matched.locks);
         matched
     }
@@ -302,6 +313,7 @@ impl SystemCatalog {
                 _ => false,
             }
         };
+
         self.entries
             .iter()
             .find(uses_name)
@@ -322,6 +334,7 @@ fn resolve_lock(
         name,
         namespace,
     } = definition;
+
     let first = |texts: &[Vec<TemplateSegment>]| {
         texts
             .iter()
@@ -332,6 +345,7 @@ fn resolve_lock(
         .map(|part| part.description.as_str())
         .filter(|descriptions| !descriptions.is_empty())
         .collect();
+
     SystemLock {
         system,
         kind: &entry.lock,
@@ -359,6 +373,7 @@ fn resolve_lock(
 fn parse_template(text: &str, signs: &mut SignIndex) -> Vec<TemplateSegment> {
     let mut pieces = Vec::new();
     let mut rest = text;
+
     while let Some((before, after)) = rest.split_once('{') {
         let (inner, remainder) = after.split_once('}').unwrap_or((after, ""));
         if !before.is_empty() {
@@ -376,6 +391,7 @@ fn parse_template(text: &str, signs: &mut SignIndex) -> Vec<TemplateSegment> {
         });
         rest = remainder;
     }
+
     if !rest.is_empty() {
         pieces.push(TemplateSegment::Text(rest.to_owned()));
     }
@@ -399,12 +415,14 @@ fn resolve(
         TemplateSegment::Name => Some(workload.name.to_owned()),
         TemplateSegment::Namespace => Some(workload.namespace.to_owned()),
     };
+
     let text: String = pieces.iter().map(text).collect::<Option<_>>()?;
     // Collapse the double slash from joining "vault/" and "/core/lock", but keep the one in "s3://".
     let text = text
         .replace("://", "\0")
         .replace("//", "/")
         .replace('\0', "://");
+
     Some(ResolvedName {
         text: without_password(&text),
         is_set: pieces
@@ -419,6 +437,7 @@ fn distinct(locks: &[SystemLock]) -> Vec<SystemLock> {
     let is_less_specific = |lock: &SystemLock, other: &SystemLock| {
         lock.kind == other.kind && lock.name.is_none() && other.name.is_some()
     };
+
     let mut unique = Vec::<SystemLock>::new();
     for lock in locks {
         let is_duplicate = |other: &SystemLock| {
@@ -430,5 +449,6 @@ fn distinct(locks: &[SystemLock]) -> Vec<SystemLock> {
             unique.push(lock.clone());
         }
     }
+
     unique
 }

@@ -41,6 +41,7 @@ pub fn flatten_value(path: &str, value: &Value, visit: &mut impl FnMut(&str, &st
 fn flatten_lines(text: &str, visit: &mut impl FnMut(&str, &str)) {
     let mut section = String::new();
     let mut blocks = Vec::<String>::new();
+
     for line in text
         .lines()
         .map(str::trim)
@@ -55,6 +56,7 @@ fn flatten_lines(text: &str, visit: &mut impl FnMut(&str, &str)) {
                 .collect::<Vec<_>>()
                 .join(".")
         };
+
         if let Some(name) = line
             .strip_prefix('[')
             .and_then(|rest| rest.trim_end_matches(']').split(']').next())

@@ -50,6 +50,7 @@ impl SignMatcher {
         let Some(occurrence) = view.get(self.sign) else {
             return false;
         };
+
         match occurrence.value.as_deref() {
             _ if self.presence_only => true,
             Some(value) if self.values.is_empty() => !["", "false", "0", "no", "off", "none"]
@@ -92,12 +93,14 @@ impl SignIndex {
             .entry(words.next().unwrap_or_default())
             .or_default();
         let others: Vec<_> = words.collect();
+
         if let Some((_, sign)) = commands
             .iter()
             .find(|(registered, _)| *registered == others)
         {
             return *sign;
         }
+
         self.count += 1;
         commands.push((others, self.count));
         self.count
@@ -128,6 +131,7 @@ impl SignIndex {
                 description,
             }
         };
+
         if let Some(image) = &line.image {
             let sign = Self::intern(&mut self.images, &mut self.count, image.clone());
             parts.push(SignMatcher {
@@ -135,10 +139,12 @@ impl SignIndex {
                 ..part(sign, None, String::new())
             });
         }
+
         if let Some(kind) = &line.kind {
             let sign = Self::intern(&mut self.kinds, &mut self.count, kind.clone());
             parts.push(part(sign, None, String::new()));
         }
+
         if let Some(command) = &line.command {
             let matcher = part(self.command(command), None, format!("command {command}"));
             parts.push(SignMatcher {
@@ -146,6 +152,7 @@ impl SignIndex {
                 ..matcher
             });
         }
+
         let assignments: [(&str, Option<&str>, Register); 4] = [
             ("flag", line.flag.as_deref(), Self::flag),
             ("variable", line.variable.as_deref(), Self::variable),
@@ -159,6 +166,7 @@ impl SignIndex {
                 .map_or((text, None), |(name, value)| (name, Some(value)));
             parts.push(part(register(self, name), value, format!("{label} {name}")));
         }
+
         parts
     }
 
@@ -186,6 +194,7 @@ impl SignIndex {
         variables: impl Iterator<Item = (&'a str, Option<Cow<'a, str>>)>,
     ) -> SignSet {
         let mut signs = SignSet::default();
+
         let suffix_starts =
             std::iter::once(0).chain(image.match_indices('/').map(|(at, _)| at + 1));
         signs.0.extend(suffix_starts.filter_map(|at| {
@@ -194,6 +203,7 @@ impl SignIndex {
                 value: None,
             })
         }));
+
         let words: Vec<&str> = arguments
             .iter()
             .flat_map(|argument| shell_words(argument))
@@ -212,6 +222,7 @@ impl SignIndex {
                 }
             }
         }
+
         for (at, word) in words
             .iter()
             .enumerate()
@@ -232,6 +243,7 @@ impl SignIndex {
             }
             self.scan_property(word, &mut signs);
         }
+
         for (name, value) in variables {
             // Spring and others read their settings from variables, too.
             for sign in [self.variables.get(name), self.keys.get(&normalized(name))]
@@ -252,6 +264,7 @@ impl SignIndex {
                 .flat_map(|value| value.split_whitespace())
                 .for_each(|word| self.scan_property(word, &mut signs));
         }
+
         signs
     }
 
@@ -302,6 +315,7 @@ impl SignIndex {
                 }
             }
         }
+
         if let Some(sign) = self.kinds.get(kind) {
             signs.0.push(SignOccurrence {
                 sign: *sign,
@@ -315,6 +329,7 @@ impl SignIndex {
                 },
             );
         }
+
         signs
     }
 

@@ -45,10 +45,12 @@ impl Chart {
         let requirements = repository
             .read_mapping(&directory.join("requirements.yaml"))
             .unwrap_or_default();
+
         let dependencies = [&metadata, &requirements]
             .into_iter()
             .filter_map(|file| file["dependencies"].as_array());
         let dependencies = dependencies.flatten().cloned().collect();
+
         Ok(Self {
             directory: directory.to_owned(),
             metadata,
@@ -87,6 +89,7 @@ impl Chart {
                 .read_mapping(&path.join("Chart.yaml"))
                 .is_ok_and(|chart| chart["name"] == name)
         };
+
         if fs::read_dir(self.directory.join("charts"))
             .into_iter()
             .flatten()
@@ -95,6 +98,7 @@ impl Chart {
         {
             return Dependency::Included;
         }
+
         let path = entry["repository"]
             .as_str()
             .and_then(|url| url.strip_prefix("file://"));
@@ -144,12 +148,14 @@ impl<'a> ChartCopy<'a> {
             .push((chart.name().to_owned(), chart.directory.clone()));
         self.targets
             .push((chart.name().to_owned(), target.to_owned()));
+
         let ignore_file = chart.directory.join(".helmignore");
         let ignored = self
             .repository
             .resolve(&ignore_file)
             .map_or_else(|_| Gitignore::empty(), |_| Gitignore::new(ignore_file).0);
         self.copy_directory(&chart.directory, target, &ignored, depth)?;
+
         let mut available = Vec::new();
         for (index, entry) in chart.dependencies.iter().enumerate() {
             match chart.locate(entry, self.repository) {
@@ -167,6 +173,7 @@ impl<'a> ChartCopy<'a> {
             }
             available.push(entry.clone());
         }
+
         if available.len() < chart.dependencies.len() {
             let mut metadata = chart.metadata.clone();
             metadata["dependencies"] = available.into();
@@ -175,6 +182,7 @@ impl<'a> ChartCopy<'a> {
             fs::write(target.join("Chart.yaml"), metadata.to_string())
                 .map_err(|error| copy_failed(&error))?;
         }
+
         Ok(())
     }
 
@@ -186,16 +194,19 @@ impl<'a> ChartCopy<'a> {
         depth: usize,
     ) -> Result<(), String> {
         fs::create_dir_all(target).map_err(|error| copy_failed(&error))?;
+
         for entry in fs::read_dir(source).map_err(|error| copy_failed(&error))? {
             let entry = entry.map_err(|error| copy_failed(&error))?;
             let (path, name) = (entry.path(), entry.file_name());
             if name == ".git" || ignored.matched(&path, path.is_dir()).is_ignore() {
                 continue;
             }
+
             let canonical = self
                 .repository
                 .resolve(&path)
                 .map_err(|reason| format!("{} {reason}", manifests::display_name(&path)))?;
+
             self.files += 1;
             self.bytes += canonical.metadata().map_or(0, |metadata| metadata.len());
             if self.files > MAX_FILES || self.bytes > MAX_BYTES || depth > MAX_DEPTH {
@@ -205,6 +216,7 @@ impl<'a> ChartCopy<'a> {
                     MAX_BYTES >> 20
                 ));
             }
+
             if source.ends_with("charts") && path.join("Chart.yaml").exists() {
                 self.copy_chart(
                     &Chart::read(&path, self.repository)?,
@@ -233,6 +245,7 @@ impl<'a> ChartCopy<'a> {
                     .map_err(|error| copy_failed(&error))?;
             }
         }
+
         Ok(())
     }
 }

@@ -18,6 +18,7 @@ pub(super) fn documents(text: &str) -> Vec<(u32, &str)> {
         }
         at += line.len();
     }
+
     documents.push((first_line, &text[start..]));
     documents
 }

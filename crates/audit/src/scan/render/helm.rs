@@ -60,6 +60,7 @@ pub(crate) fn render(
         .map_or_else(|| namespace.clone(), Arc::from);
     let place = location(&settings.path.join("Chart.yaml"), 1);
     let mut extracted = Extracted::default();
+
     let outcome = match Chart::read(&settings.path, &context.repository) {
         Ok(chart) if chart.is_library() => return None,
         Ok(chart) => {
@@ -71,11 +72,13 @@ pub(crate) fn render(
     if let Err(reason) = &outcome {
         extracted.report(place.file, 1, unrendered::chart(reason));
     }
+
     let mut name = directory_name(&settings.path).to_string();
     for (index, file) in settings.values.iter().enumerate() {
         name += if index == 0 { " with " } else { " and " };
         name += &manifests::display_name(file);
     }
+
     Some(Rendered {
         name: name.into(),
         built: outcome.ok().map(|()| UnreadKind::Chart),
@@ -105,6 +108,7 @@ fn infer_dependencies(
     if missing.is_empty() {
         return;
     }
+
     let mut values = context
         .repository
         .read_mapping(&chart.directory.join("values.yaml"))
@@ -116,6 +120,7 @@ fn infer_dependencies(
     {
         merge(&mut values, file);
     }
+
     for entry in missing {
         let name = entry["name"].as_str().unwrap_or_default();
         let conditions = entry["condition"].as_str().unwrap_or_default().split(',');
@@ -124,6 +129,7 @@ fn infer_dependencies(
                 .split('.')
                 .fold(&values, |value, key| &value[key])
         });
+
         if switches.find_map(Value::as_bool) != Some(false) {
             extracted.report(place.file.clone(), 1, unrendered::dependency(name));
             let own = values[entry["alias"].as_str().unwrap_or(name)].clone();
@@ -158,6 +164,7 @@ fn template(
     extracted: &mut Extracted,
 ) -> Result<(), String> {
     let helm = context.helm.as_ref().map_err(|reason| *reason)?;
+
     let scratch = tempfile::tempdir().map_err(|error| copy_failed(&error))?;
     let target = scratch.path().join("chart");
     let copy = ChartCopy::new(chart, &target, &context.repository)?;
@@ -168,6 +175,7 @@ fn template(
             "$ref {reference} was not followed: the chart is rendered without validating its values"
         ),
     }));
+
     let release =
         Some(chart.name()).filter(|name| is_dns_label(name) && name.len() <= MAX_RELEASE_LEN);
     let namespace_flag = format!("--namespace={namespace}");
@@ -177,6 +185,7 @@ fn template(
         KUBERNETES_VERSION,
         &namespace_flag,
     ];
+
     let mut arguments = vec![
         OsStr::new("template"),
         OsStr::new(release.unwrap_or("release")),
@@ -188,6 +197,7 @@ fn template(
             .chain(copy.has_archives.then_some("--skip-schema-validation"))
             .map(OsStr::new),
     );
+
     // Helm would read a file name with a scheme as a URL, and one with a comma as a list.
     let values: Vec<_> = (0..settings.values.len())
         .map(|index| scratch.path().join(format!("values-{index}")))
@@ -197,6 +207,7 @@ fn template(
         std::fs::write(copied, text).map_err(|error| copy_failed(&error))?;
         arguments.extend([OsStr::new("--values"), copied.as_os_str()]);
     }
+
     let output = run_without_failing_templates(helm, &arguments, &copy, extracted)?;
     let mut template = None;
     for (_, document) in documents(&output) {
@@ -207,12 +218,14 @@ fn template(
         {
             template = source_file(source, &copy.sources);
         }
+
         if template
             .as_deref()
             .is_some_and(|file| context.exclude.covers(file))
         {
             continue;
         }
+
         let file = template
             .clone()
             .unwrap_or_else(|| chart.directory.join("Chart.yaml"));
@@ -236,6 +249,7 @@ fn template(
             }
         }
     }
+
     Ok(())
 }
 
@@ -261,6 +275,7 @@ fn run_without_failing_templates(
             }
             Err(reason) => reason,
         };
+
         // The last template in the message is the one that the others include. Partials start with `_`.
         let is_partial = |path: &str| {
             path.rsplit('/')
@@ -275,6 +290,7 @@ fn run_without_failing_templates(
         });
         let template =
             templates.find(|(file, _)| failed.iter().all(|(earlier, _)| earlier != file));
+
         match template.filter(|_| failed.len() < MAX_FAILING_TEMPLATES) {
             Some((file, copied)) => {
                 std::fs::write(copied, "\n").map_err(|error| copy_failed(&error))?;

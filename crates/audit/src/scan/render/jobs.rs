@@ -54,6 +54,7 @@ impl FromStr for ValuesFile {
         let (chart, file) = text
             .split_once('=')
             .map_or((None, text), |(chart, file)| (Some(chart.into()), file));
+
         if Path::new(file).is_file() {
             Ok(Self {
                 chart,
@@ -237,6 +238,7 @@ fn chart_settings<'a>(
         parent.is_some_and(|parent| charts.iter().any(|other| other == parent))
     };
     let charts: Vec<_> = charts.iter().filter(|chart| !is_subchart(chart)).collect();
+
     let is_for = |values: &ValuesFile, chart: &Path| {
         values
             .chart
@@ -250,6 +252,7 @@ fn chart_settings<'a>(
     {
         return Err(ScanError::UnusedValues(unused.file.clone()));
     }
+
     let mut all = Vec::new();
     for chart in charts {
         let configured = options
@@ -257,6 +260,7 @@ fn chart_settings<'a>(
             .iter()
             .filter(|settings| canonical(&settings.path) == canonical(chart));
         let mut renderings: Vec<_> = configured.cloned().collect();
+
         if renderings.is_empty() {
             let deployed = |destination: &Destination| ChartSettings {
                 namespace: Some(destination.namespace.to_string()),
@@ -265,6 +269,7 @@ fn chart_settings<'a>(
             renderings.extend(destinations(chart).into_iter().map(deployed));
             renderings.resize_with(renderings.len().max(1), ChartSettings::default);
         }
+
         for mut settings in renderings {
             settings.path.clone_from(chart);
             settings.values.extend(
@@ -277,6 +282,7 @@ fn chart_settings<'a>(
             all.push(settings);
         }
     }
+
     Ok(all)
 }
 
@@ -287,6 +293,7 @@ fn in_parallel<J: Sync, T: Send + Sync>(
 ) -> Option<Vec<T>> {
     let results: Vec<_> = jobs.iter().map(|_| OnceLock::new()).collect();
     let next = AtomicUsize::new(0);
+
     let work = || {
         while let index = next.fetch_add(1, Ordering::Relaxed)
             && let Some(job) = jobs.get(index)
@@ -294,6 +301,7 @@ fn in_parallel<J: Sync, T: Send + Sync>(
             results[index].get_or_init(|| run(index, job));
         }
     };
+
     let threads = thread::available_parallelism()
         .map_or(1, NonZero::get)
         .min(jobs.len());
@@ -304,5 +312,6 @@ fn in_parallel<J: Sync, T: Send + Sync>(
             drop(worker.join());
         }
     });
+
     results.into_iter().map(OnceLock::into_inner).collect()
 }

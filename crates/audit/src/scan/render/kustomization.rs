@@ -101,10 +101,12 @@ impl Walk<'_> {
         } else {
             self.repository.resolve(&path)
         };
+
         let shown = without_password(reference);
         let canonical = resolved
             .map_err(|reason| self.obstacle(&shown, &reason))
             .ok()?;
+
         self.found
             .files
             .extend(canonical.is_file().then(|| canonical.clone()));
@@ -113,18 +115,21 @@ impl Walk<'_> {
 
     fn read_directory(&mut self, directory: &Path, outer: &Resource) {
         let name = directory.display().to_string();
+
         let Some(file) = KUSTOMIZATION_FILES
             .into_iter()
             .find(|file| directory.join(file).exists())
         else {
             return self.obstacle(&name, "has no kustomization file");
         };
+
         let Some((path, canonical)) = self.resolve(directory, file) else {
             return;
         };
         if self.ancestors.contains(&canonical) {
             return self.obstacle(&name, "includes itself");
         }
+
         let value = match self
             .repository
             .read(&path)
@@ -136,8 +141,10 @@ impl Walk<'_> {
             Ok(_) => return self.obstacle(&path.display().to_string(), "has several documents"),
             Err(reason) => return self.obstacle(&path.display().to_string(), &reason),
         };
+
         self.found.is_component |= self.ancestors.is_empty() && value["kind"] == "Component";
         self.ancestors.push(canonical);
+
         let own = |name| texts(&value, name).last().unwrap_or_default();
         let inherited = Resource {
             path: PathBuf::new(),
@@ -148,6 +155,7 @@ impl Walk<'_> {
             prefix: format!("{}{}", outer.prefix, own("namePrefix")),
             suffix: format!("{}{}", own("nameSuffix"), outer.suffix),
         };
+
         for reference in ["resources", "bases", "components"]
             .into_iter()
             .flat_map(|name| texts(&value, name))
@@ -164,12 +172,14 @@ impl Walk<'_> {
                 None => {}
             }
         }
+
         for reference in ["generators", "transformers", "validators"]
             .into_iter()
             .flat_map(|name| texts(&value, name))
         {
             self.check_plugin(directory, reference);
         }
+
         if ["helmCharts", "helmChartInflationGenerator"]
             .into_iter()
             .any(|name| field(&value, name).next().is_some())
@@ -179,10 +189,12 @@ impl Walk<'_> {
                 "uses helmCharts, which can download charts",
             );
         }
+
         let file = Resource { path, ..inherited };
         self.found
             .charts
             .extend(field(&value, "helmCharts").map(|chart| (file.clone(), chart.clone())));
+
         self.check_files(directory, &value);
         self.ancestors.pop();
     }
@@ -197,6 +209,7 @@ impl Walk<'_> {
             "secretGenerator",
             "openapi",
         ];
+
         const FILES: &[&str] = &[
             "path",
             "paths",
@@ -208,6 +221,7 @@ impl Walk<'_> {
             "patchesStrategicMerge",
             "patches",
         ];
+
         for object in NESTED
             .iter()
             .flat_map(|name| field(value, name))
@@ -238,6 +252,7 @@ impl Walk<'_> {
             };
             (reference, self.repository.read(&path))
         };
+
         let is_built_in = |plugin: &Value| {
             plugin["apiVersion"] == "builtin" && plugin["kind"] != "HelmChartInflationGenerator"
         };

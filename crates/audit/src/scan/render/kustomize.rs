@@ -49,6 +49,7 @@ pub(crate) fn render(
     };
     let members = members(&kustomization.resources, context);
     let mut extracted = Extracted::default();
+
     let output = build(directory, kustomization, context);
     let built = output.is_ok().then_some(UnreadKind::Kustomization);
     let mut objects: Vec<_> = match output {
@@ -73,6 +74,7 @@ pub(crate) fn render(
                 .collect()
         }
     };
+
     if let Some(Destination {
         namespace,
         overrides: true,
@@ -84,6 +86,7 @@ pub(crate) fn render(
             set_namespace(value, namespace, &accounts);
         }
     }
+
     let namespace = destination.map_or(namespace, |destination| &destination.namespace);
     for (place, value) in objects
         .iter()
@@ -91,6 +94,7 @@ pub(crate) fn render(
     {
         extracted.add_object(value, place, namespace);
     }
+
     for (file, chart) in kustomization
         .charts
         .iter()
@@ -109,6 +113,7 @@ pub(crate) fn render(
             context,
         ));
     }
+
     Rendered {
         name: directory_name(directory),
         built,
@@ -125,6 +130,7 @@ fn inferred(
     context: &RenderContext<'_>,
 ) -> Vec<AuditItem> {
     let name = chart["name"].as_str().unwrap_or_default();
+
     let more_files = chart["additionalValuesFiles"]
         .as_array()
         .into_iter()
@@ -135,6 +141,7 @@ fn inferred(
             .read_mapping(&file.with_file_name(name.as_str()?))
             .ok()
     };
+
     let mut values = read(&chart["valuesFile"]).unwrap_or_default();
     for overrides in [chart["valuesInline"].clone()]
         .into_iter()
@@ -142,6 +149,7 @@ fn inferred(
     {
         merge(&mut values, overrides);
     }
+
     let place = SourceLocation {
         file: manifests::display_name(file),
         line: 1,
@@ -161,6 +169,7 @@ fn build(
     context: &RenderContext<'_>,
 ) -> Result<String, String> {
     const MAX_LISTED: usize = 3;
+
     let obstacles = &kustomization.obstacles;
     if !obstacles.is_empty() {
         let listed = obstacles[..obstacles.len().min(MAX_LISTED)].join("; ");
@@ -169,12 +178,14 @@ fn build(
             and_more(obstacles.len().saturating_sub(MAX_LISTED))
         ));
     }
+
     let tool = context.kustomize.as_ref().map_err(|reason| *reason)?;
     let command = if tool.name == "kubectl" {
         "kustomize"
     } else {
         "build"
     };
+
     // An absolute path cannot be mistaken for a URL or an option.
     tool.run(&[
         OsStr::new(command),
@@ -204,6 +215,7 @@ fn members(resources: &[Resource], context: &RenderContext<'_>) -> Vec<Member> {
             .ok()
             .and_then(|path| context.names.get(&path).cloned());
         let file = known.unwrap_or_else(|| manifests::display_name(&resource.path));
+
         for (line, value) in objects(&context.repository.read(&resource.path).unwrap_or_default()) {
             let name = format!("{}{}{}", resource.prefix, name(&value), resource.suffix);
             let place = SourceLocation {
@@ -214,6 +226,7 @@ fn members(resources: &[Resource], context: &RenderContext<'_>) -> Vec<Member> {
             members.push((resource.namespace.as_deref(), Member { place, value, name }));
         }
     }
+
     let accounts = account_names(members.iter().map(|(_, member)| &member.value));
     let in_namespace = |(namespace, mut member): (Option<&str>, Member)| {
         if let Some(namespace) = namespace {
@@ -254,6 +267,7 @@ fn set_namespace(value: &mut Value, namespace: &str, accounts: &[String]) {
     if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.insert("namespace".to_owned(), namespace.into());
     }
+
     for subject in value
         .get_mut("subjects")
         .and_then(Value::as_array_mut)

@@ -23,6 +23,7 @@ impl Repository {
             .and_then(|path| path.canonicalize())
             .ok()
             .filter(|path| path.parent().is_some());
+
         let root = |directory: PathBuf| {
             let current = current
                 .as_deref()
@@ -32,6 +33,7 @@ impl Repository {
                 .unwrap_or(&directory)
                 .to_owned()
         };
+
         Self(
             directories
                 .iter()
@@ -113,9 +115,11 @@ pub(super) fn join(directory: &Path, reference: &str) -> PathBuf {
             other => short.push(other),
         }
     }
+
     if short.as_os_str().is_empty() {
         short.push(".");
     }
+
     if short.canonicalize().ok() == joined.canonicalize().ok() {
         short
     } else {

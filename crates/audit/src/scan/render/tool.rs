@@ -33,6 +33,7 @@ impl Tool {
         let directories: Vec<_> = env::split_paths(&env::var_os("PATH")?)
             .filter(|path| path.is_absolute())
             .collect();
+
         names.iter().find_map(|name| {
             let file = format!("{name}{}", env::consts::EXE_SUFFIX);
             let path = directories
@@ -52,12 +53,14 @@ impl Tool {
         let name = self.name;
         let not_started = |error| format!("{name} cannot be started: {error}");
         let scratch = tempfile::tempdir().map_err(not_started)?;
+
         let mut command = Command::new(&self.path);
         command
             .args(arguments)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
+
         for variable in [
             "KUBECONFIG",
             "HELM_PLUGINS",
@@ -67,11 +70,13 @@ impl Tool {
         ] {
             command.env(variable, scratch.path().join(variable));
         }
+
         // References are checked beforehand. If one is missed, Git still refuses to fetch it.
         let mut child = command
             .env("GIT_ALLOW_PROTOCOL", "none")
             .spawn()
             .map_err(not_started)?;
+
         let outcome = self.collect(&mut child);
         // Both fail only if the tool has already been reaped.
         drop((child.kill(), child.wait()));
@@ -88,6 +93,7 @@ impl Tool {
                 self.timeout.as_secs()
             )
         };
+
         let (output, errors) = (drain(child.stdout.take()), drain(child.stderr.take()));
         let output = output.recv_timeout(remaining()).map_err(|_| timed_out())?;
         if output.len() > MAX_OUTPUT_BYTES {
@@ -96,6 +102,7 @@ impl Tool {
                 MAX_OUTPUT_BYTES >> 20
             ));
         }
+
         let status = loop {
             match child
                 .try_wait()
@@ -106,9 +113,11 @@ impl Tool {
                 None => thread::sleep(EXIT_POLL_INTERVAL),
             }
         };
+
         if status.success() {
             return Ok(String::from_utf8_lossy(&output).into_owned());
         }
+
         let errors = errors.recv_timeout(remaining()).unwrap_or_default();
         let errors = String::from_utf8_lossy(&errors);
         // Warnings precede the error.
@@ -116,6 +125,7 @@ impl Tool {
             .to_ascii_lowercase()
             .find("error: ")
             .map_or(&*errors, |at| &errors[at + "error: ".len()..]);
+
         let words: Vec<_> = error
             .split("\n\nUse --debug")
             .next()
