@@ -198,7 +198,7 @@ impl Helper {
     ) -> Option<CallEvidence> {
         let text = codebase.text(file);
         if self.owner.is_some() && !has_this && !text.has_implicit_this() {
-            // A function inside a method has that method's owner.
+            // A function nested in a method is attributed to the method's type, but is called without a receiver.
             let is_local = file == self.file && text.scope(self.function.at).definitions.len() > 1;
             return is_local.then_some(CallEvidence::Declaration);
         }
@@ -232,6 +232,7 @@ impl Helper {
             .or_else(|| self.by_name(codebase, file))
     }
 
+    /// The evidence that a call on `receiver` calls this helper. `None` if it calls something else.
     fn qualified(
         &self,
         codebase: &Codebase<'_>,
@@ -244,30 +245,8 @@ impl Helper {
             )
         });
 
-        let is_module = self.owner.is_none()
-            || !matches!(codebase.text(file).language, Language::Go | Language::Rust);
-        let module = is_module.then(|| codebase.module(self.file));
-        let types = self
-            .owner
-            .iter()
-            .chain(&self.supertypes)
-            .map(String::as_str)
-            .chain(module);
-        let types: Vec<_> = types
-            .map(type_name)
-            .filter(|name| !name.is_empty())
-            .collect();
-
-        let is_own = |word: &str| {
-            let name = type_name(word);
-            types.iter().any(|own| {
-                *own == name
-                    || names::is_distinctive(word) && own.ends_with(&name)
-                    || ["new", "get", "create"]
-                        .iter()
-                        .any(|verb| name.strip_prefix(verb) == Some(own))
-            })
-        };
+        let types = self.receiver_types(codebase, file);
+        let is_own = |word: &str| names_one_of(&types, word);
 
         if is_own(receiver) && names::words(receiver).len() > 1 {
             return Some(CallEvidence::Declaration);
@@ -311,6 +290,24 @@ impl Helper {
             .or_else(|| self.by_name(codebase, file))
     }
 
+    /// The normalized names that a receiver of this helper can have in `file`: its type, supertypes and module.
+    fn receiver_types(&self, codebase: &Codebase<'_>, file: FileId) -> Vec<String> {
+        let is_module = self.owner.is_none()
+            || !matches!(codebase.text(file).language, Language::Go | Language::Rust);
+        let module = is_module.then(|| codebase.module(self.file));
+
+        let types = self
+            .owner
+            .iter()
+            .chain(&self.supertypes)
+            .map(String::as_str)
+            .chain(module);
+        types
+            .map(type_name)
+            .filter(|name| !name.is_empty())
+            .collect()
+    }
+
     /// Whether a receiver is named after, or `declared` as, another type that has a method with the helper's name.
     fn has_other_type(
         &self,
@@ -348,22 +345,36 @@ impl Helper {
 
     /// Accepts a name that only a lock function would have, or a compound name that nothing else has.
     fn by_name(&self, codebase: &Codebase<'_>, file: FileId) -> Option<CallEvidence> {
-        let is_unique = || {
-            names::words(self.name.trim_end_matches("Async")).len() > 1
-                && !names::mentions_lock(&self.name)
-                && normalized(&self.name) != "tryacquire"
-                && {
-                    // They are in the order of their files.
-                    let all = codebase.definitions(file, &self.name);
-                    all.first()
-                        .into_iter()
-                        .chain(all.last())
-                        .all(|other| other.file == self.file)
-                }
-        };
-
-        (names::is_distinctive(&self.name) || is_unique()).then_some(CallEvidence::Name)
+        (names::is_distinctive(&self.name) || self.has_unique_name(codebase, file))
+            .then_some(CallEvidence::Name)
     }
+
+    /// Whether the helper's name has several words, does not mention locks, and is defined in no other file.
+    fn has_unique_name(&self, codebase: &Codebase<'_>, file: FileId) -> bool {
+        names::words(self.name.trim_end_matches("Async")).len() > 1
+            && !names::mentions_lock(&self.name)
+            && normalized(&self.name) != "tryacquire"
+            && {
+                // The definitions are sorted by file, so the first and the last one suffice.
+                let all = codebase.definitions(file, &self.name);
+                all.first()
+                    .into_iter()
+                    .chain(all.last())
+                    .all(|other| other.file == self.file)
+            }
+    }
+}
+
+/// Whether a word names one of `types`: exactly, by a distinctive ending, or as a factory such as `newLocker`.
+fn names_one_of(types: &[String], word: &str) -> bool {
+    let name = type_name(word);
+    types.iter().any(|own| {
+        *own == name
+            || names::is_distinctive(word) && own.ends_with(&name)
+            || ["new", "get", "create"]
+                .iter()
+                .any(|verb| name.strip_prefix(verb) == Some(own))
+    })
 }
 
 const fn declared(file: FileId, (end, arguments): (usize, Range<usize>)) -> Caller {

@@ -122,23 +122,10 @@ impl StoreClients {
             ))
         });
 
-        let is_code = |at: usize| {
-            let before = &text[at.saturating_sub(200)..at];
-            let before = before
-                .rsplit(|byte| *byte == b'\n')
-                .next()
-                .unwrap_or_default()
-                .trim_ascii_start();
-            !before.starts_with(b"*")
-                && ![&b"# "[..], b"// ", b"/* "]
-                    .iter()
-                    .any(|mark| memchr::memmem::find(before, mark).is_some())
-        };
-
         let uses = USE
             .iter()
             .flat_map(|pattern| pattern.find_iter(text))
-            .filter(|found| is_code(found.start()));
+            .filter(|found| is_outside_comment(text, found.start()));
         uses.fold(Self::default(), |all, found| {
             all.and(Self::named(found.as_bytes()))
         })
@@ -189,7 +176,7 @@ impl StoreClients {
     /// The clients of a lock in `store`, from those of its file and of its project.
     pub(super) fn of_lock(own: Self, store: &str, project: Self) -> Self {
         let store = Self::of_store(store);
-        // A table of locks says little about where the work under the lock writes.
+        // The database that stores the lock need not be the one that the protected work writes to.
         let is_guarded = store.has(Client::Postgres) || store.has(Client::MySql);
         let own = if is_guarded {
             own.and(store)
@@ -212,6 +199,21 @@ impl StoreClients {
     pub(super) const fn without_sqlite(self) -> Self {
         self.without(Self::of(Client::Sqlite))
     }
+}
+
+/// Whether no comment marker precedes a position on its line.
+fn is_outside_comment(text: &[u8], at: usize) -> bool {
+    let before = &text[at.saturating_sub(200)..at];
+    let before = before
+        .rsplit(|byte| *byte == b'\n')
+        .next()
+        .unwrap_or_default()
+        .trim_ascii_start();
+
+    !before.starts_with(b"*")
+        && ![&b"# "[..], b"// ", b"/* "]
+            .iter()
+            .any(|mark| memchr::memmem::find(before, mark).is_some())
 }
 
 /// The clients among the dependencies of each program in a repository.

@@ -42,7 +42,8 @@ impl SourceText<'_> {
         static ASSIGNMENT: LazyRegex = LazyLock::new(|| {
             compile(r"\A(?: *:| *\|\|| *\?\?|[?!]?: *[\w.<>\[\]&' |?]+| +[\w.*]*\w)? *=[^=>~]")
         });
-        // `value, err := …`. In other languages, this is an argument that a keyword argument follows.
+        // Matches Go's `value, err := …`. In other languages, the same text is an argument followed by a
+        // keyword argument.
         static WITH_ERROR: LazyRegex = LazyLock::new(|| compile(r"\A, \w+ :? *=[^=]"));
 
         let rest = &self.bare[end..self.bare.len().min(end + 128)];

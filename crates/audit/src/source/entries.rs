@@ -112,7 +112,7 @@ impl<'a> LockIndex<'a> {
             .map(|(_, site)| *site)
             .collect();
 
-        // The name of a lock leaves no doubt, even if a function has it too.
+        // If the entry matches both a lock's name and a function's name, it means the lock.
         let has_name = |site: &&LockSite| site.has_name() && site.name.as_deref() == Some(name);
         if sites.iter().any(has_name) {
             sites.retain(has_name);

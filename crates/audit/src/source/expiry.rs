@@ -279,7 +279,7 @@ impl Codebase<'_> {
                         ..Expiry::ONE
                     }
                 } else {
-                    // `ttl.toMillis()` is as long as `ttl`.
+                    // A conversion such as `ttl.toMillis()` has the same duration as `ttl`.
                     let is_conversion = code.get(found.end()) == Some(&b'(');
                     let path = path
                         .rsplit_once('.')

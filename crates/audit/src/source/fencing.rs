@@ -33,7 +33,7 @@ impl GuardedDatabase {
 pub enum Fenceable {
     /// The database has a guard, and a worker library serves the code.
     Yes(GuardedDatabase),
-    /// The lock is a Lease, and the API server can refuse the writes of its former holders.
+    /// The lock is a Lease, and the API server can refuse the writes of its former owners.
     ByApiServer,
     /// The workload may elect a leader on a Lease, but its election may be off.
     MayElect,
@@ -105,7 +105,8 @@ impl StoreClients {
                     "Prisma without @prisma/adapter-pg, which needs Prisma 7.10 and PostgreSQL",
                 )
             }
-            // Java's `check` cannot wait for R2DBC. Those of Python and Rust serve their other drivers.
+            // The Java library's `check` is synchronous, so it cannot use R2DBC. The Python and Rust libraries
+            // support their other drivers.
             Some(Language::Java)
                 if self.has(Client::OtherDriver) && !self.has(Client::SupportedDriver) =>
             {

@@ -131,23 +131,10 @@ pub fn kind_of_text(path: &Path, text: &[u8]) -> Option<SourceKind> {
         &line[..memchr::memchr(b'\n', line).unwrap_or(line.len()).min(200)],
     );
 
-    let of_program = |word: &str| {
-        Some(
-            match word.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.') {
-                "python" | "pypy" | "uv" => Language::Python,
-                "ruby" | "rails" | "rake" => Language::Ruby,
-                "node" | "nodejs" => Language::JavaScript,
-                "deno" | "bun" | "tsx" | "ts-node" => Language::TypeScript,
-                "php" => Language::Php,
-                _ => return None,
-            },
-        )
-    };
-
     let by_name = kind_of(path);
     let by_line = line
         .split(['/', ' ', '\t', '\r'])
-        .find_map(of_program)
+        .find_map(language_of_interpreter)
         .map(SourceKind::Supported);
     let is_named = matches!(by_name, Some(SourceKind::Supported(_)));
 
@@ -156,6 +143,20 @@ pub fn kind_of_text(path: &Path, text: &[u8]) -> Option<SourceKind> {
             .filter(|_| !is_named)
             .or(by_name)
             .unwrap_or(SourceKind::Unsupported("this script's language")),
+    )
+}
+
+/// The language of a program in a `#!` line, such as `python3.12`.
+fn language_of_interpreter(word: &str) -> Option<Language> {
+    Some(
+        match word.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.') {
+            "python" | "pypy" | "uv" => Language::Python,
+            "ruby" | "rails" | "rake" => Language::Ruby,
+            "node" | "nodejs" => Language::JavaScript,
+            "deno" | "bun" | "tsx" | "ts-node" => Language::TypeScript,
+            "php" => Language::Php,
+            _ => return None,
+        },
     )
 }
 

@@ -202,7 +202,7 @@ fn row_parameter(function: &Function) -> Option<&Parameter> {
     function.parameters.iter().find(|own| {
         (names::is_any_key(&own.name)
             || names::ends_with_any(&own.name, &["name", "lease", "job", "task", "role"]))
-            && !names::is_holder(&own.name)
+            && !names::is_lock_owner(&own.name)
     })
 }
 

@@ -98,75 +98,60 @@ impl SourceText<'_> {
     }
 
     fn evaluate(&self, expression: Range<usize>, scope: usize, assignments: u8) -> String {
-        let operand = |part: Range<usize>| {
-            let bare = &self.bare[part.clone()];
-            // Redlock takes a list of keys.
-            if let [b'[', _, .., b']'] = bare
-                && assignments > 0
-            {
-                return self.evaluate(part.start + 1..part.end - 1, scope, assignments - 1);
-            }
-
-            // Look for a string literal, which may be the argument of a formatting call.
-            let is_formatted = |at: &usize| {
-                let before = bare[..*at].to_ascii_lowercase();
-                *at <= 3
-                    || [&b"format"[..], b"sprintf"]
-                        .iter()
-                        .any(|name| memmem::find(&before, name).is_some())
-            };
-            if let Some(at) = memchr::memchr(IN_STRING, bare).filter(is_formatted) {
-                let length = bare[at..]
-                    .iter()
-                    .take_while(|byte| **byte == IN_STRING)
-                    .count();
-                return lossy(&self.code[part.start + at..][..length]);
-            }
-
-            let text = lossy(&self.code[part.clone()]);
-            let text = text.trim_start_matches(['&', '*']);
-            if text.starts_with(|c: char| c.is_ascii_digit() || c == ':') {
-                return text.trim_start_matches(':').to_owned();
-            }
-
-            let is_name = text
-                .bytes()
-                .all(|byte| is_word(byte) || b".:@".contains(&byte));
-            let value = (is_name && assignments > 0)
-                .then(|| self.assigned(self.word_before(part.end), scope));
-            value.flatten().map_or_else(
-                || format!("{{{}}}", shorten(text, 40)),
-                |value| self.evaluate(value, scope, assignments - 1),
-            )
-        };
-
         self.split(expression, b'+')
             .into_iter()
-            .map(operand)
+            .map(|part| self.evaluate_operand(part, scope, assignments))
             .collect()
+    }
+
+    /// The text of one operand of a concatenation. Follows at most `assignments` variables to their values.
+    fn evaluate_operand(&self, part: Range<usize>, scope: usize, assignments: u8) -> String {
+        let bare = &self.bare[part.clone()];
+        // Redlock takes a list of keys.
+        if let [b'[', _, .., b']'] = bare
+            && assignments > 0
+        {
+            return self.evaluate(part.start + 1..part.end - 1, scope, assignments - 1);
+        }
+
+        // Look for a string literal, which may be the argument of a formatting call.
+        let is_formatted = |at: &usize| {
+            let before = bare[..*at].to_ascii_lowercase();
+            *at <= 3
+                || [&b"format"[..], b"sprintf"]
+                    .iter()
+                    .any(|name| memmem::find(&before, name).is_some())
+        };
+        if let Some(at) = memchr::memchr(IN_STRING, bare).filter(is_formatted) {
+            let length = bare[at..]
+                .iter()
+                .take_while(|byte| **byte == IN_STRING)
+                .count();
+            return lossy(&self.code[part.start + at..][..length]);
+        }
+
+        let text = lossy(&self.code[part.clone()]);
+        let text = text.trim_start_matches(['&', '*']);
+        if text.starts_with(|c: char| c.is_ascii_digit() || c == ':') {
+            return text.trim_start_matches(':').to_owned();
+        }
+
+        let is_name = text
+            .bytes()
+            .all(|byte| is_word(byte) || b".:@".contains(&byte));
+        let value =
+            (is_name && assignments > 0).then(|| self.assigned(self.word_before(part.end), scope));
+        value.flatten().map_or_else(
+            || format!("{{{}}}", shorten(text, 40)),
+            |value| self.evaluate(value, scope, assignments - 1),
+        )
     }
 
     /// The value last assigned to a name in its function, or else the string or number assigned elsewhere.
     fn assigned(&self, name: Range<usize>, scope: usize) -> Option<Range<usize>> {
         let word = Some(&self.bare[name.clone()]).filter(|word| !word.is_empty())?;
 
-        let value_at = |at: usize| {
-            let after = at + word.len();
-            if self.word_before(after).start != at || self.word_end(at) != after {
-                return None;
-            }
-
-            let end = self.line_end(after);
-            let equals = after + memchr::memchr(b'=', &self.bare[after..end])?;
-            let is_type = self.bare[after..equals]
-                .iter()
-                .all(|byte| is_word(*byte) || b" :&'".contains(byte));
-            let value = self.split(equals + 1..end, b';').into_iter().next()?;
-            (is_type
-                && !b"=>".contains(&self.bare[equals + 1])
-                && !self.bare[value.clone()].ends_with(b"("))
-            .then_some(value)
-        };
+        let value_at = |at: usize| self.value_assigned_at(at, word);
 
         let scope = scope.min(name.start);
         let local = memmem::rfind_iter(&self.bare[scope..name.start], word)
@@ -182,6 +167,26 @@ impl SourceText<'_> {
             let occurrences = is_constant.then(|| self.occurrences(word).take(MAX_OCCURRENCES))?;
             occurrences.filter_map(value_at).find(is_literal)
         })
+    }
+
+    /// The value that is assigned to `word`, if its occurrence at `at` is a whole word and the target of an assignment.
+    fn value_assigned_at(&self, at: usize, word: &[u8]) -> Option<Range<usize>> {
+        let after = at + word.len();
+        if self.word_before(after).start != at || self.word_end(at) != after {
+            return None;
+        }
+
+        let end = self.line_end(after);
+        let equals = after + memchr::memchr(b'=', &self.bare[after..end])?;
+        let is_type = self.bare[after..equals]
+            .iter()
+            .all(|byte| is_word(*byte) || b" :&'".contains(byte));
+        let value = self.split(equals + 1..end, b';').into_iter().next()?;
+
+        (is_type
+            && !b"=>".contains(&self.bare[equals + 1])
+            && !self.bare[value.clone()].ends_with(b"("))
+        .then_some(value)
     }
 }
 

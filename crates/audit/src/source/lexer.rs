@@ -283,16 +283,7 @@ impl<'a> SourceText<'a> {
             }
             (JavaScript | TypeScript, [b'/', ..]) => self.regular_expression(at),
             (Python, [b'"', b'"', b'"', ..] | [b'\'', b'\'', b'\'', ..]) => {
-                let literal @ Token::Text(_, _, end) =
-                    self.literal(at, 3, &rest[..3], true, true)?
-                else {
-                    return None;
-                };
-                Some(if self.is_statement(at) {
-                    Token::Comment(end)
-                } else {
-                    literal
-                })
+                self.python_triple_quoted(at)
             }
             (CSharp, [b'"', ..])
                 if self.raw[..at].ends_with(b"@") || self.raw[..at].ends_with(b"@$") =>
@@ -305,21 +296,7 @@ impl<'a> SourceText<'a> {
             (Php, [b'"' | b'\'', ..]) => self.literal(at, 1, &rest[..1], true, true),
             (Go, [b'`', ..]) => self.literal(at, 1, b"`", false, true),
             (JavaScript | TypeScript, [b'`', ..]) => self.literal(at, 1, b"`", true, true),
-            (Rust, [b'"', ..]) => {
-                let hashes = self.raw[..at]
-                    .iter()
-                    .rev()
-                    .take_while(|byte| **byte == b'#')
-                    .count();
-                let is_raw = self.raw[..at - hashes].ends_with(b"r");
-                self.literal(
-                    at,
-                    1,
-                    &[b"\"", &self.raw[at - hashes..at]].concat(),
-                    !is_raw,
-                    true,
-                )
-            }
+            (Rust, [b'"', ..]) => self.rust_string(at),
             // Any other apostrophe starts a lifetime.
             (Rust, [b'\'', b'\\', ..] | [b'\'', _, b'\'', ..]) => {
                 self.literal(at, 1, b"'", true, false)
@@ -329,6 +306,38 @@ impl<'a> SourceText<'a> {
             }
             _ => None,
         }
+    }
+
+    /// A Python string in triple quotes. One that is a statement of its own is a docstring, and counts as a comment.
+    fn python_triple_quoted(&self, at: usize) -> Option<Token> {
+        let rest = &self.raw[at..];
+        let literal @ Token::Text(_, _, end) = self.literal(at, 3, &rest[..3], true, true)? else {
+            return None;
+        };
+
+        Some(if self.is_statement(at) {
+            Token::Comment(end)
+        } else {
+            literal
+        })
+    }
+
+    /// A Rust string whose opening quote is at `at`. It can be raw, as in `r#"…"#`.
+    fn rust_string(&self, at: usize) -> Option<Token> {
+        let hashes = self.raw[..at]
+            .iter()
+            .rev()
+            .take_while(|byte| **byte == b'#')
+            .count();
+        let is_raw = self.raw[..at - hashes].ends_with(b"r");
+
+        self.literal(
+            at,
+            1,
+            &[b"\"", &self.raw[at - hashes..at]].concat(),
+            !is_raw,
+            true,
+        )
     }
 
     /// Reads a literal whose opening delimiter has `open` bytes.

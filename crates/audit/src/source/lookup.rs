@@ -227,14 +227,12 @@ impl Codebase<'_> {
         at: usize,
         reference: &Reference<'_>,
     ) -> Vec<(FileId, Range<usize>)> {
-        let (
-            user,
-            Reference {
-                name,
-                qualifier,
-                is_member,
-            },
-        ) = (self.text(file), reference);
+        let user = self.text(file);
+        let Reference {
+            name,
+            qualifier,
+            is_member,
+        } = reference;
 
         let is_field = names::words(name).len() > 1 && user.language != Language::Ruby;
         let may_name_a_lock =
@@ -386,23 +384,7 @@ impl Codebase<'_> {
     }
 
     fn declarations(&self, file: FileId, name: &str) -> Vec<String> {
-        let search = |file: FileId, only_shared: bool| {
-            let text = self.text(file);
-            let found = text
-                .occurrences(name.as_bytes())
-                .take(MAX_OCCURRENCES)
-                .flat_map(|at| {
-                    let found = text.declarations_at(at, name.len());
-                    if found.is_empty() || only_shared && !text.is_shared(at) {
-                        Vec::new()
-                    } else {
-                        found
-                    }
-                });
-            found.collect::<Vec<_>>()
-        };
-
-        let own = search(file, false);
+        let own = self.declarations_in(file, name, false);
         if !own.is_empty() {
             return own;
         }
@@ -412,9 +394,26 @@ impl Codebase<'_> {
             files
                 .iter()
                 .take(MAX_FILES)
-                .flat_map(|file| search(*file, true))
+                .flat_map(|file| self.declarations_in(*file, name, true))
                 .collect()
         });
         shared.to_vec()
+    }
+
+    /// The declarations of a name in one file. With `only_shared`, only those that other files can use.
+    fn declarations_in(&self, file: FileId, name: &str, only_shared: bool) -> Vec<String> {
+        let text = self.text(file);
+        let found = text
+            .occurrences(name.as_bytes())
+            .take(MAX_OCCURRENCES)
+            .flat_map(|at| {
+                let found = text.declarations_at(at, name.len());
+                if found.is_empty() || only_shared && !text.is_shared(at) {
+                    Vec::new()
+                } else {
+                    found
+                }
+            });
+        found.collect()
     }
 }

@@ -472,7 +472,7 @@ impl Search<'_> {
 
         let is_leader_check =
             starts_with(function, &["is"]) && names::has_any(function, &["leader"]);
-        // Dependency injection also has singletons.
+        // In dependency injection, "singleton" is a lifetime and not a lock.
         let is_injection = strength == 0
             && names::has_any(function, &["singleton"])
             && !(is_annotation && (has_arguments || text.language == Language::CSharp))
@@ -597,7 +597,7 @@ fn starts_with(function: &str, verbs: &[&str]) -> bool {
     let first = words
         .iter()
         .find(|word| !["force", "safe"].contains(&word.as_str()));
-    // `tryRelease` releases.
+    // The verb after `try` decides: `tryRelease` releases a lock.
     let second = words
         .get(1)
         .filter(|_| first.is_some_and(|word| word == "try" || word == "do"));

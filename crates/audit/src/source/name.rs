@@ -9,7 +9,7 @@ use fencedlock_core::util::text::normalized;
 use super::{
     codebase::{ClassId, Codebase, Definition, FileId},
     function::Function,
-    lexer::{IN_STRING, is_word},
+    lexer::{IN_STRING, SourceText, is_word},
     lookup::Reference,
     names,
     syntax::{LazyRegex, MAX_DISTANCE, compile, is_match, lossy},
@@ -449,21 +449,7 @@ impl<'a> Evaluator<'a> {
                 let other = text
                     .other_local_value(&functions, at, name, &value)
                     .map(|other| text.text(other));
-                let value = self.expression(file, value);
-                if value.is_specific() && other.is_none() {
-                    return value;
-                }
-                let source = value
-                    .sources()
-                    .chain(other.as_deref())
-                    .collect::<Vec<_>>()
-                    .join(" ");
-                let hides_text = other.is_some() || value.hides_text();
-                return NameTemplate(vec![Part::Variable {
-                    shown: name.to_owned(),
-                    source,
-                    hides_text,
-                }]);
+                return self.local_variable(file, name, value, other.as_deref());
             }
 
             if functions
@@ -512,6 +498,29 @@ impl<'a> Evaluator<'a> {
             .filter(NameTemplate::is_specific)
             .or_else(|| self.imported(file, at, &reference, path))
             .unwrap_or(unknown)
+    }
+
+    /// The local variable `name`, which is assigned `value`. `other` is the code of a second assignment or of an
+    /// appended part, which makes the value unknown.
+    fn local_variable(
+        &self,
+        file: FileId,
+        name: &str,
+        value: Range<usize>,
+        other: Option<&str>,
+    ) -> NameTemplate {
+        let value = self.expression(file, value);
+        if value.is_specific() && other.is_none() {
+            return value;
+        }
+
+        let source = value.sources().chain(other).collect::<Vec<_>>().join(" ");
+        let hides_text = other.is_some() || value.hides_text();
+        NameTemplate(vec![Part::Variable {
+            shown: name.to_owned(),
+            source,
+            hides_text,
+        }])
     }
 
     /// The value that the nearest class of the lineage gives to a member.
@@ -656,7 +665,7 @@ impl<'a> Evaluator<'a> {
             return Some(self.interpolate(file, statement.start, &lossy(key.as_bytes())));
         }
 
-        // Any other bound text may be the holder or a new state.
+        // Any other bound text may be the owner or a new state.
         let text = self.codebase.text(file);
         let is_key = |value: &Range<usize>| {
             let code = text.text(value.clone());
@@ -665,8 +674,8 @@ impl<'a> Evaluator<'a> {
         };
 
         let values = self.bound_values(file, statement.start).into_iter();
-        let values =
-            values.filter(|value| !names::is_holder(&text.text(value.clone())) && is_key(value));
+        let values = values
+            .filter(|value| !names::is_lock_owner(&text.text(value.clone())) && is_key(value));
         values
             .filter_map(|value| self.name(file, value))
             .find(NameTemplate::has_words)
@@ -722,27 +731,29 @@ impl<'a> Evaluator<'a> {
         let arguments =
             std::iter::successors(Some(first), |previous| following(previous.end)).take(MAX_VALUES);
 
-        let items = |argument: Range<usize>| {
-            let bare = &text.bare[argument.clone()];
-            let open = if bare.starts_with(b"[") || bare.starts_with(b"(") {
-                Some(0)
-            } else {
-                memchr::memchr(b'{', bare)
-            };
-            match open.filter(|open| {
-                text.closing_bracket(argument.start + open, MAX_DISTANCE) == Some(argument.end - 1)
-            }) {
-                Some(open) => text.split(argument.start + open + 1..argument.end - 1, b','),
-                None => vec![argument],
-            }
-        };
-
         let value = |item: Range<usize>| text.keyword(&item).map_or(item, |(_, value)| value);
         arguments
-            .flat_map(items)
+            .flat_map(|argument| collection_items(text, argument))
             .map(value)
             .filter(|value| !value.is_empty())
             .collect()
+    }
+}
+
+/// The items of an argument that is a list, tuple or map. Any other argument is its own only item.
+fn collection_items(text: &SourceText<'_>, argument: Range<usize>) -> Vec<Range<usize>> {
+    let bare = &text.bare[argument.clone()];
+    let open = if bare.starts_with(b"[") || bare.starts_with(b"(") {
+        Some(0)
+    } else {
+        memchr::memchr(b'{', bare)
+    };
+
+    match open.filter(|open| {
+        text.closing_bracket(argument.start + open, MAX_DISTANCE) == Some(argument.end - 1)
+    }) {
+        Some(open) => text.split(argument.start + open + 1..argument.end - 1, b','),
+        None => vec![argument],
     }
 }
 

@@ -216,8 +216,8 @@ pub(super) fn is_duration(name: &str) -> bool {
     ends_with_any(name, NAMES)
 }
 
-/// Whether a variable is named like the holder of a lock.
-pub(super) fn is_holder(name: &str) -> bool {
+/// Whether a variable is named like the owner of a lock.
+pub(super) fn is_lock_owner(name: &str) -> bool {
     has_any(
         name,
         &[

@@ -184,7 +184,7 @@ fn calls<'a>(
         files.flat_map(|(file, scan)| scan.mentions.iter().map(move |mention| (file, mention)))
     };
 
-    // The body of a function says more about it than its calls do.
+    // A function's definition is better evidence than its calls, so its weight is added to theirs.
     let mut definitions: HashMap<&str, i32> = HashMap::new();
     for (_, mention) in all().filter(|(_, own)| own.arguments.is_none() && own.weight != 0) {
         let weight = definitions
@@ -215,32 +215,49 @@ fn calls<'a>(
     found.sort_by_key(|(_, mention)| Reverse(weigh(mention)));
 
     let describe = |(rank, (file, mention)): (usize, (FileId, &Mention))| {
-        let text = codebase.text(file);
-        let arguments = mention.arguments.clone().unwrap_or_default();
-        let lock = (rank < MAX_NAMED_CALLS)
-            .then(|| Evaluator::new(codebase).likely_name(file, &arguments))
-            .flatten();
-        let place = SourceLocation {
-            file: codebase.files[file].name.clone(),
-            line: text.line(mention.end),
-            context: None,
-        };
-
-        PossibleLock {
-            name: mention.call.clone(),
-            kind: PossibleKind::Call,
-            store: store_in(&mention.call).to_owned(),
-            has_arguments: !text.split(arguments, b',').is_empty(),
-            weight: weigh(mention),
-            sites: vec![PossibleSite {
-                place,
-                function: text.function_name(mention.end),
-                lock: lock.and_then(|name| name.show()),
-            }],
-        }
+        describe_call(
+            codebase,
+            file,
+            mention,
+            weigh(mention),
+            rank < MAX_NAMED_CALLS,
+        )
     };
 
     found.into_iter().enumerate().map(describe).collect()
+}
+
+/// Describes a call as a possible lock. `derives_name` also evaluates the lock's name, which is expensive.
+fn describe_call<'a>(
+    codebase: &'a Codebase<'a>,
+    file: FileId,
+    mention: &Mention,
+    weight: i32,
+    derives_name: bool,
+) -> PossibleLock {
+    let text = codebase.text(file);
+    let arguments = mention.arguments.clone().unwrap_or_default();
+    let lock = derives_name
+        .then(|| Evaluator::new(codebase).likely_name(file, &arguments))
+        .flatten();
+    let place = SourceLocation {
+        file: codebase.files[file].name.clone(),
+        line: text.line(mention.end),
+        context: None,
+    };
+
+    PossibleLock {
+        name: mention.call.clone(),
+        kind: PossibleKind::Call,
+        store: store_in(&mention.call).to_owned(),
+        has_arguments: !text.split(arguments, b',').is_empty(),
+        weight,
+        sites: vec![PossibleSite {
+            place,
+            function: text.function_name(mention.end),
+            lock: lock.and_then(|name| name.show()),
+        }],
+    }
 }
 
 /// The lock libraries that no file with a known lock imports.

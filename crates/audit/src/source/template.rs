@@ -132,21 +132,10 @@ impl NameTemplate {
 
     /// Whether it identifies a lock. Any lock can be named `lock:{key}`, and any class can have a `KEY`.
     pub(super) fn is_resolved(&self) -> bool {
-        let is_own = |part: &Part| match part {
-            Part::Text(text) => {
-                !text.is_ascii()
-                    || names::words(text)
-                        .iter()
-                        .any(|word| !names::mentions_lock(word))
-            }
-            Part::Constant(path) => path
-                .split_once(['.', ':'])
-                .is_some_and(|(root, _)| !names::is_self(root)),
-            Part::Variable { .. } => false,
-        };
-
         let is_text = self.0.iter().all(|part| matches!(part, Part::Text(_)));
-        self.is_specific() && !self.hides_text() && (is_text || self.0.iter().any(is_own))
+        self.is_specific()
+            && !self.hides_text()
+            && (is_text || self.0.iter().any(distinguishes_lock))
     }
 
     /// Replaces each variable part for which `value` has a result. A value that is not specific only replaces the
@@ -250,5 +239,22 @@ impl NameTemplate {
             };
         }
         name
+    }
+}
+
+/// Whether a part can tell one lock from another: text with a word that is not about locks, or a qualified constant
+/// that does not belong to the current object.
+fn distinguishes_lock(part: &Part) -> bool {
+    match part {
+        Part::Text(text) => {
+            !text.is_ascii()
+                || names::words(text)
+                    .iter()
+                    .any(|word| !names::mentions_lock(word))
+        }
+        Part::Constant(path) => path
+            .split_once(['.', ':'])
+            .is_some_and(|(root, _)| !names::is_self(root)),
+        Part::Variable { .. } => false,
     }
 }
