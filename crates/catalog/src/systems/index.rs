@@ -142,69 +142,8 @@ impl SystemCatalog {
     fn new(systems: Vec<System>) -> Self {
         let mut all = Self::default();
         let mut keys = BTreeSet::<String>::new();
-
-        for System {
-            name: system,
-            locks,
-            alone,
-            never,
-            poolers,
-            controllers,
-            charts,
-            source,
-            ..
-        } in systems
-        {
-            all.controllers.extend(controllers);
-            all.charts.extend(charts);
-            all.source
-                .extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
-
-            let mut entries = vec![
-                (never, Vec::new(), EntryKind::Never),
-                (poolers, Vec::new(), EntryKind::Pooler),
-            ];
-            for entry in locks {
-                let [name, namespace] = [&entry.name, &entry.namespace].map(|texts| {
-                    let texts = texts.iter().flat_map(NameTemplates::all);
-                    texts
-                        .map(|text| parse_template(text, &mut all.signs))
-                        .collect::<Vec<_>>()
-                });
-                let (when, unless) = (entry.when.clone(), entry.unless.clone());
-                let kind = EntryKind::Lock(Box::new(LockDefinition {
-                    entry,
-                    name,
-                    namespace,
-                }));
-                entries.push((when, unless, kind));
-            }
-
-            for SingleInstanceEntry {
-                when,
-                unless,
-                why,
-                fix,
-            } in alone
-            {
-                entries.push((when, unless, EntryKind::SingleInstance { why, fix }));
-            }
-
-            for (when, unless, kind) in entries.into_iter().filter(|(when, ..)| !when.is_empty()) {
-                keys.extend(
-                    when.iter()
-                        .chain(&unless)
-                        .filter_map(|line| line.config.clone()),
-                );
-                let when = when.iter().map(|line| all.signs.line(line)).collect();
-                let unless = unless.iter().map(|line| all.signs.line(line)).collect();
-                all.entries.push(CatalogEntry {
-                    system: system.clone(),
-                    when,
-                    unless,
-                    kind,
-                });
-            }
+        for system in systems {
+            all.add_system(system, &mut keys);
         }
 
         all.signs.build_prefilter(
@@ -220,6 +159,73 @@ impl SystemCatalog {
         }
 
         all
+    }
+
+    /// Adds the entries of one system. Adds the configuration keys that they test to `keys`.
+    fn add_system(&mut self, definition: System, keys: &mut BTreeSet<String>) {
+        let System {
+            name: system,
+            locks,
+            alone,
+            never,
+            poolers,
+            controllers,
+            charts,
+            source,
+            ..
+        } = definition;
+
+        self.controllers.extend(controllers);
+        self.charts.extend(charts);
+        self.source
+            .extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
+
+        let mut entries = vec![
+            (never, Vec::new(), EntryKind::Never),
+            (poolers, Vec::new(), EntryKind::Pooler),
+        ];
+        for entry in locks {
+            let [name, namespace] = [&entry.name, &entry.namespace].map(|texts| {
+                let texts = texts.iter().flat_map(NameTemplates::all);
+                texts
+                    .map(|text| parse_template(text, &mut self.signs))
+                    .collect::<Vec<_>>()
+            });
+            let when = entry.when.clone();
+            let unless = entry.unless.clone();
+            let kind = EntryKind::Lock(Box::new(LockDefinition {
+                entry,
+                name,
+                namespace,
+            }));
+            entries.push((when, unless, kind));
+        }
+
+        for SingleInstanceEntry {
+            when,
+            unless,
+            why,
+            fix,
+        } in alone
+        {
+            entries.push((when, unless, EntryKind::SingleInstance { why, fix }));
+        }
+
+        for (when, unless, kind) in entries.into_iter().filter(|(when, ..)| !when.is_empty()) {
+            keys.extend(
+                when.iter()
+                    .chain(&unless)
+                    .filter_map(|line| line.config.clone()),
+            );
+            let when = when.iter().map(|line| self.signs.line(line)).collect();
+            let unless = unless.iter().map(|line| self.signs.line(line)).collect();
+            self.entries.push(CatalogEntry {
+                system: system.clone(),
+                when,
+                unless,
+                kind,
+            });
+        }
     }
 
     /// The containers of a known Helm chart.

@@ -195,6 +195,24 @@ impl SignIndex {
     ) -> SignSet {
         let mut signs = SignSet::default();
 
+        let words: Vec<&str> = arguments
+            .iter()
+            .flat_map(|argument| shell_words(argument))
+            .map(|word| word.trim_matches(['"', '\'']))
+            .collect();
+
+        self.scan_image(image, &mut signs);
+        self.scan_commands(&words, &mut signs);
+        self.scan_flags(&words, &mut signs);
+        for (name, value) in variables {
+            self.scan_variable(name, value.as_deref(), &mut signs);
+        }
+
+        signs
+    }
+
+    /// Matches an image name, and each of its suffixes that follows a slash.
+    fn scan_image(&self, image: &str, signs: &mut SignSet) {
         let suffix_starts =
             std::iter::once(0).chain(image.match_indices('/').map(|(at, _)| at + 1));
         signs.0.extend(suffix_starts.filter_map(|at| {
@@ -203,12 +221,10 @@ impl SignIndex {
                 value: None,
             })
         }));
+    }
 
-        let words: Vec<&str> = arguments
-            .iter()
-            .flat_map(|argument| shell_words(argument))
-            .map(|word| word.trim_matches(['"', '\'']))
-            .collect();
+    /// Matches the programs on a command line, by their file name or their whole path.
+    fn scan_commands(&self, words: &[&str], signs: &mut SignSet) {
         for (at, word) in words.iter().enumerate() {
             let name = word.rsplit('/').next().filter(|name| name != word);
             for (others, sign) in name
@@ -222,7 +238,10 @@ impl SignIndex {
                 }
             }
         }
+    }
 
+    /// Matches the flags and Java system properties on a command line.
+    fn scan_flags(&self, words: &[&str], signs: &mut SignSet) {
         for (at, word) in words
             .iter()
             .enumerate()
@@ -232,6 +251,7 @@ impl SignIndex {
             let (name, inline_value) = name
                 .split_once('=')
                 .map_or((name, None), |(name, value)| (name, Some(value)));
+
             if let Some(sign) = self.flags.get(name) {
                 let next = || {
                     words
@@ -241,31 +261,31 @@ impl SignIndex {
                 };
                 signs.add(*sign, inline_value.or_else(next).unwrap_or("true"));
             }
-            self.scan_property(word, &mut signs);
+            self.scan_property(word, signs);
         }
+    }
 
-        for (name, value) in variables {
-            // Spring and others read their settings from variables, too.
-            for sign in [self.variables.get(name), self.keys.get(&normalized(name))]
-                .into_iter()
-                .flatten()
-            {
-                match &value {
-                    Some(value) => signs.add(*sign, value),
-                    None => signs.0.push(SignOccurrence {
-                        sign: *sign,
-                        value: None,
-                    }),
-                }
+    /// Matches an environment variable. `value` is `None` if it is not known.
+    fn scan_variable(&self, name: &str, value: Option<&str>, signs: &mut SignSet) {
+        // Spring and others read their settings from variables, too.
+        for sign in [self.variables.get(name), self.keys.get(&normalized(name))]
+            .into_iter()
+            .flatten()
+        {
+            match value {
+                Some(value) => signs.add(*sign, value),
+                None => signs.0.push(SignOccurrence {
+                    sign: *sign,
+                    value: None,
+                }),
             }
-            // System properties in JAVA_OPTS and similar variables.
-            value
-                .iter()
-                .flat_map(|value| value.split_whitespace())
-                .for_each(|word| self.scan_property(word, &mut signs));
         }
 
-        signs
+        // System properties in JAVA_OPTS and similar variables.
+        value
+            .iter()
+            .flat_map(|value| value.split_whitespace())
+            .for_each(|word| self.scan_property(word, signs));
     }
 
     /// Matches a Java system property such as `-Dspring.quartz.job-store-type=jdbc`.
