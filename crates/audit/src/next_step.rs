@@ -49,14 +49,14 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
         return lock_command("recover");
     }
 
-    let needs_examination = [
+    let needs_proof = [
         reason::PROOF_EXPIRED,
         reason::PROOF_VOID,
         reason::INCONCLUSIVE,
         reason::PROBE_FAILED,
         reason::PROOF_PENDING,
     ];
-    if reason.is_some_and(|reason| needs_examination.contains(&reason)) {
+    if reason.is_some_and(|reason| needs_proof.contains(&reason)) {
         return lock_command("drill");
     }
 

@@ -175,7 +175,7 @@ impl<'a> AccountDeclaration<'a> {
 }
 
 impl FencedAccount {
-    /// Adds the predictions to the verdict of a boundary that has not been examined. It remains unproven.
+    /// Adds the predictions to the verdict of a boundary that has had no proof. It remains unproven.
     pub(super) fn predict(
         &self,
         mut evaluation: BoundaryEvaluation,

@@ -8,7 +8,7 @@ use fencedlock_catalog::findings::{
     object::{LocatedFinding, ObjectId},
 };
 use fencedlock_core::api::{
-    Coverage, KeyFences, Problem, RefusalGroup, kinds::WriteBoundarySpecExt,
+    Coverage, KeyFences, Problem, RefusalGroup, WriteBoundarySpec, kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
     coverage::{Guard, GuardId, declared_ids, evaluate, qualified_resource, rbac},
@@ -205,18 +205,7 @@ impl Coverages {
         let specs = specs.filter(|(_, spec)| spec.declares(|kind| kind.has_rbac_coverage));
         for ((namespace, name), spec) in specs.clone() {
             let guard = Guard::new(namespace, name, spec, !spec.observes());
-            let by_selector = spec
-                .kubernetes
-                .iter()
-                .flat_map(|kubernetes| &kubernetes.targets)
-                .filter(|target| target.selector.is_some());
-            let by_selector = by_selector.map(|target| {
-                any_selector(
-                    namespace,
-                    &qualified_resource(&target.group, &target.resource),
-                )
-            });
-
+            let by_selector = selector_guard_ids(namespace, spec);
             for id in declared_ids(namespace, name, spec)
                 .into_iter()
                 .chain(by_selector)
@@ -251,6 +240,22 @@ impl Coverages {
             ..Self::default()
         }
     }
+}
+
+/// The guards of a boundary's Kubernetes targets that have a label selector.
+fn selector_guard_ids(namespace: &str, spec: &WriteBoundarySpec) -> impl Iterator<Item = GuardId> {
+    let by_selector = spec
+        .kubernetes
+        .iter()
+        .flat_map(|kubernetes| &kubernetes.targets)
+        .filter(|target| target.selector.is_some());
+
+    by_selector.map(|target| {
+        any_selector(
+            namespace,
+            &qualified_resource(&target.group, &target.resource),
+        )
+    })
 }
 
 /// The labels of live objects are unknown here, so a selector is assumed to match every object that a

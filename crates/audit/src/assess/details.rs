@@ -32,7 +32,7 @@ pub struct EvaluatedBoundary {
 /// A boundary's fence and refused writes, as recorded by the operator.
 #[derive(Clone, Debug)]
 pub struct FenceActivity {
-    /// The epoch and holder that the boundary accepts.
+    /// The epoch and owner that the boundary accepts.
     pub fence: Option<Fence>,
     /// The writes refused since the fence was set.
     pub refused: Option<RefusedWrites>,
@@ -66,14 +66,6 @@ pub(super) fn summarize_boundaries(
     index: &DeclarationIndex<'_>,
     is_cluster: bool,
 ) -> Vec<EvaluatedBoundary> {
-    let activity = |status: &WriteBoundaryStatus| {
-        let activity = FenceActivity {
-            fence: status.fence.clone(),
-            refused: status.refused.clone(),
-        };
-        (activity.fence.is_some() || activity.refused.is_some()).then(|| Box::new(activity))
-    };
-
     let summarize = |required: RequiredBoundary| {
         let present = match required.found {
             BoundaryLookup::Present(present) => Some(present),
@@ -96,9 +88,18 @@ pub(super) fn summarize_boundaries(
                     present.judgement.reason,
                 )
             }),
-            seen: status.and_then(activity),
+            seen: status.and_then(fence_activity),
         }
     };
 
     required.into_iter().map(summarize).collect()
+}
+
+/// The fence and refusals in a boundary's status. `None` if it has neither.
+fn fence_activity(status: &WriteBoundaryStatus) -> Option<Box<FenceActivity>> {
+    let activity = FenceActivity {
+        fence: status.fence.clone(),
+        refused: status.refused.clone(),
+    };
+    (activity.fence.is_some() || activity.refused.is_some()).then(|| Box::new(activity))
 }

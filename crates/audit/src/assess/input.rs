@@ -1,6 +1,6 @@
 //! Evaluates all collected objects with the logic that the operator applies to each lock and boundary.
 //!
-//! Boundaries in manifests have not been examined, so none is proven. In a cluster, the statuses that the
+//! Boundaries in manifests have had no proof, so none is proven. In a cluster, the statuses that the
 //! operator wrote are the evidence.
 //!
 //! Start with [`AuditInput`].
@@ -30,7 +30,7 @@ pub use super::{
 };
 use crate::{
     baseline::Baseline,
-    inventory::{Declarations, Inventory, scaffold},
+    inventory::{Declarations, Inventory, InventoryResult, scaffold},
 };
 
 /// The input of an audit: all collected objects.
@@ -171,28 +171,32 @@ impl AuditInput {
         drop((boundaries, locks));
 
         let detected = inventory.detect(&declared, options.is_cluster, &mut coverages.traits);
-        let undeclared = detected
-            .unclassified
-            .iter()
-            .map(|lock| lock.locate(lock.finding()));
-        for (object, place, suppressions, finding) in
-            detected.findings.into_iter().chain(undeclared)
-        {
-            record_findings(
-                &mut result.findings,
-                &object,
-                &place,
-                &suppressions,
-                options.now,
-                [finding],
-            );
-        }
+        add_detected(&mut result, detected, options);
 
-        result.unclassified = detected.unclassified;
-        result.classified = detected.classified;
-        result.workloads = detected.workloads;
         (result, coverages)
     }
+}
+
+/// Adds the locks that the inventory detected, and their findings, to `result`.
+fn add_detected(result: &mut Assessment, detected: InventoryResult, options: &AuditOptions) {
+    let undeclared = detected
+        .unclassified
+        .iter()
+        .map(|lock| lock.locate(lock.finding()));
+    for (object, place, suppressions, finding) in detected.findings.into_iter().chain(undeclared) {
+        record_findings(
+            &mut result.findings,
+            &object,
+            &place,
+            &suppressions,
+            options.now,
+            [finding],
+        );
+    }
+
+    result.unclassified = detected.unclassified;
+    result.classified = detected.classified;
+    result.workloads = detected.workloads;
 }
 
 /// Applies the configured severities and the baseline, and sorts the findings.

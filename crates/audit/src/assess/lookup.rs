@@ -397,7 +397,7 @@ fn evidence(
 ) -> Evidence {
     match current_status(boundary, options) {
         Some(status) => {
-            // A verdict in the status implies that the operator examined the boundary.
+            // A verdict in the status implies that the operator ran a proof of the boundary.
             let mut recorded = evidence::BoundaryEvidence {
                 examined: true,
                 ..recorded_findings::from_status(status).0
@@ -410,7 +410,7 @@ fn evidence(
             }
             Evidence::Seen(Box::new(recorded))
         }
-        // The audit examines no stores. It only distinguishes the types that this version does not implement.
+        // The audit connects to no store. It only distinguishes the types that this version does not implement.
         None if is_built_in(&boundary.spec) => Evidence::Unseen,
         None => Evidence::NotImplemented,
     }

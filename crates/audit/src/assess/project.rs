@@ -243,7 +243,8 @@ fn evaluate_each(
     let mut merged = Assessment::default();
     let mut coverages = Coverages::default();
     let mut findings: BTreeMap<_, (LocatedFinding, Vec<Option<&str>>)> = BTreeMap::new();
-    let (mut context_findings, mut context_locks) = (Vec::new(), Vec::new());
+    let mut context_findings = Vec::new();
+    let mut context_locks = Vec::new();
 
     for (index, environment) in environments.iter().enumerate() {
         let context = context(index, environments, &ids);

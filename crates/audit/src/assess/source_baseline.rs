@@ -32,7 +32,7 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
         .iter()
         .filter(|unread| unread.kind == UnreadKind::TestFile);
     let tests: HashSet<_> = tests.map(|unread| &*unread.place.file).collect();
-    // Earlier releases reported some of today's tests, and some possible locks with their callers in any file.
+    // A legacy entry can name a test file, or a caller of a possible lock in any file. Neither is a site.
     let may_still_exist = |file: &str| {
         !survey.possible.is_empty()
             || tests.contains(file)

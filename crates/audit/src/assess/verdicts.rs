@@ -123,39 +123,8 @@ pub(super) fn assess_lock(
     options: &AuditOptions,
     result: &mut Assessment,
 ) -> Option<Fencing> {
-    let Declared {
-        id,
-        place,
-        suppressions,
-        ..
-    } = declared;
     let Some(lock) = &declared.object else {
-        let findings = declared
-            .findings
-            .iter()
-            .cloned()
-            .chain(downgrade_finding(name, declared, index));
-        record_findings(
-            &mut result.findings,
-            id,
-            place,
-            suppressions,
-            options.now,
-            findings,
-        );
-        result.locks.push(EvaluatedLock {
-            id: id.clone(),
-            place: place.clone(),
-            class: declared.class,
-            lease: declared.lease.clone(),
-            judged: invalid_verdict(declared),
-            purpose: None,
-            boundaries: Vec::new(),
-            ownership: None,
-        });
-        return options
-            .is_cluster
-            .then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared)));
+        return assess_malformed_lock(name, declared, index, options, result);
     };
 
     let spec = &lock.spec;
@@ -218,18 +187,11 @@ pub(super) fn assess_lock(
     }));
     findings.extend(downgrade_finding(name, declared, index));
 
-    record_findings(
-        &mut result.findings,
-        id,
-        place,
-        suppressions,
-        options.now,
-        findings,
-    );
+    record_declared_findings(&mut result.findings, declared, options.now, findings);
 
     result.locks.push(EvaluatedLock {
-        id: id.clone(),
-        place: place.clone(),
+        id: declared.id.clone(),
+        place: declared.place.clone(),
         class: Some(spec.class),
         lease: declared.lease.clone(),
         judged: evaluation,
@@ -239,6 +201,53 @@ pub(super) fn assess_lock(
     });
 
     fencing
+}
+
+/// Like [`assess_lock`], for a lock whose manifest could not be parsed.
+fn assess_malformed_lock(
+    name: &LookupKey,
+    declared: &Declared<LockObject>,
+    index: &DeclarationIndex<'_>,
+    options: &AuditOptions,
+    result: &mut Assessment,
+) -> Option<Fencing> {
+    let findings = declared
+        .findings
+        .iter()
+        .cloned()
+        .chain(downgrade_finding(name, declared, index));
+    record_declared_findings(&mut result.findings, declared, options.now, findings);
+
+    result.locks.push(EvaluatedLock {
+        id: declared.id.clone(),
+        place: declared.place.clone(),
+        class: declared.class,
+        lease: declared.lease.clone(),
+        judged: invalid_verdict(declared),
+        purpose: None,
+        boundaries: Vec::new(),
+        ownership: None,
+    });
+
+    options
+        .is_cluster
+        .then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared)))
+}
+
+/// Records the findings of a lock or boundary at its place, and applies its suppressions.
+fn record_declared_findings<Object>(
+    recorded: &mut Vec<LocatedFinding>,
+    declared: &Declared<Object>,
+    now: Timestamp,
+    findings: impl IntoIterator<Item = AuditFinding>,
+) {
+    let Declared {
+        id,
+        place,
+        suppressions,
+        ..
+    } = declared;
+    record_findings(recorded, id, place, suppressions, now, findings);
 }
 
 /// The fencing result in the status, if it is worse than the computed one. The operator has more evidence than

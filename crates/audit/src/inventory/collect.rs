@@ -178,19 +178,7 @@ impl Inventory {
             result.workloads += usize::from(workload.has_pods() && !workload.is_owned);
             let locks = elections::detect(workload, &self.configs, &lease_permissions);
 
-            let id = workload.reported_id();
-            traits
-                .controllers
-                .extend(locks.controller.map(|name| (id.clone(), name)));
-            traits
-                .databases
-                .extend(workload.database.map(|database| (id.clone(), database)));
-            traits.disabled_elections.extend(
-                locks
-                    .disabled
-                    .into_iter()
-                    .map(|container| (id.clone(), container)),
-            );
+            record_traits(traits, workload, locks.controller, locks.disabled);
 
             for mut election in locks.elections {
                 let findings = std::mem::take(&mut election.findings).into_iter();
@@ -206,18 +194,11 @@ impl Inventory {
             others.extend(locks.others);
             roles.extend(locks.roles.into_iter().map(|role| (workload, role)));
 
-            let concurrency = locks
+            let findings = locks
                 .findings
                 .into_iter()
-                .chain(volumes::concurrent_writer_findings(workload, &claims));
-            // A Pod or an old ReplicaSet would repeat its owner's finding.
-            let deployed = workload.containers.iter().filter(|_| !workload.is_owned);
-            let fencing = deployed.filter_map(|container| {
-                self.configs
-                    .fencing_finding(&workload.id.namespace, container)
-            });
-            let findings = concurrency
-                .chain(fencing)
+                .chain(volumes::concurrent_writer_findings(workload, &claims))
+                .chain(self.fencing_findings(workload))
                 .chain(workload.suppression_errors.iter().cloned());
             result
                 .findings
@@ -235,48 +216,50 @@ impl Inventory {
             .extend(sharing::findings(&elections, declared));
         result.findings.extend(disjoint_locks::findings(&elections));
 
-        for found in elections
+        let found = elections
             .into_iter()
             .map(|election| election.lock)
-            .chain(others)
-        {
-            if !is_cluster || !matches!(found.form, LockMechanism::Election { .. }) {
-                result.classify(found, declared);
-            }
-        }
-
-        // Sort in manifest order.
-        result
-            .unclassified
-            .sort_by(|one, other| one.place.cmp(&other.place));
-
-        let elections = result
-            .unclassified
-            .iter()
-            .filter_map(|found| match &found.form {
-                LockMechanism::Election {
-                    lease: Some(name),
-                    namespace,
-                    ..
-                } => Some((namespace.clone(), name.clone())),
-                _ => None,
-            });
-        let elected: HashSet<(Arc<str>, String)> = elections.collect();
-
-        for mut lease in self.leases {
-            let id = lease.id().clone();
-            let invalid = std::mem::take(&mut lease.suppression_errors).into_iter();
-            result.findings.extend(
-                invalid.map(|finding| (id.clone(), lease.place.clone(), Vec::new(), finding)),
-            );
-            // Skip a Lease manifest whose election was already detected.
-            if !elected.contains(&(id.namespace, id.name.to_string())) {
-                result.classify(lease.found(), declared);
-            }
-        }
+            .chain(others);
+        result.add_detected(found, declared, is_cluster);
+        result.add_leases(self.leases, declared);
 
         result
     }
+
+    /// Reports the containers of a workload that switch fencing off.
+    fn fencing_findings(
+        &self,
+        workload: &workload::Workload,
+    ) -> impl Iterator<Item = AuditFinding> {
+        // A Pod or an old ReplicaSet would repeat its owner's finding.
+        let deployed = workload.containers.iter().filter(|_| !workload.is_owned);
+        deployed.filter_map(|container| {
+            self.configs
+                .fencing_finding(&workload.id.namespace, container)
+        })
+    }
+}
+
+/// Records what the reports say about a workload: its known controller, its database, and the containers whose
+/// election is `disabled`.
+fn record_traits(
+    traits: &mut WorkloadTraits,
+    workload: &workload::Workload,
+    controller: Option<&'static str>,
+    disabled: Vec<String>,
+) {
+    let id = workload.reported_id();
+    traits
+        .controllers
+        .extend(controller.map(|name| (id.clone(), name)));
+    traits
+        .databases
+        .extend(workload.database.map(|database| (id.clone(), database)));
+    traits.disabled_elections.extend(
+        disabled
+            .into_iter()
+            .map(|container| (id.clone(), container)),
+    );
 }
 
 /// Methods of [`Inventory`] that are not part of its released API.
@@ -292,6 +275,52 @@ impl InventoryExt for Inventory {
 }
 
 impl InventoryResult {
+    /// Adds the locks detected in workloads, and sorts the undeclared ones in manifest order. In a cluster, omits the
+    /// elections on a Lease.
+    fn add_detected(
+        &mut self,
+        locks: impl Iterator<Item = DetectedLock>,
+        declared: &Declarations,
+        is_cluster: bool,
+    ) {
+        for found in locks {
+            if !is_cluster || !matches!(found.form, LockMechanism::Election { .. }) {
+                self.classify(found, declared);
+            }
+        }
+
+        self.unclassified
+            .sort_by(|one, other| one.place.cmp(&other.place));
+    }
+
+    /// Adds the Leases of the input, except those of the undeclared elections that are already listed.
+    fn add_leases(&mut self, leases: Vec<LeaseSummary>, declared: &Declarations) {
+        let elections = self
+            .unclassified
+            .iter()
+            .filter_map(|found| match &found.form {
+                LockMechanism::Election {
+                    lease: Some(name),
+                    namespace,
+                    ..
+                } => Some((namespace.clone(), name.clone())),
+                _ => None,
+            });
+        let elected: HashSet<(Arc<str>, String)> = elections.collect();
+
+        for mut lease in leases {
+            let id = lease.id().clone();
+            let invalid = std::mem::take(&mut lease.suppression_errors).into_iter();
+            self.findings.extend(
+                invalid.map(|finding| (id.clone(), lease.place.clone(), Vec::new(), finding)),
+            );
+
+            if !elected.contains(&(id.namespace, id.name.to_string())) {
+                self.classify(lease.found(), declared);
+            }
+        }
+    }
+
     fn classify(&mut self, found: DetectedLock, declared: &Declarations) {
         if declared.declares(&found) {
             self.classified += 1;

@@ -140,21 +140,7 @@ pub(super) fn parse_container(
         ..ParsedContainer::default()
     };
 
-    let mut variables: Vec<(&str, Option<Cow<'_, str>>)> = Vec::new();
-    for variable in list(value, "env") {
-        let Some(name) = variable["name"].as_str() else {
-            continue;
-        };
-        let literal =
-            literal_value(variable, pod.namespace).map(|text| expand(&text, &known).into_owned());
-        parsed.add_variable(
-            name,
-            literal.as_deref(),
-            &variable["valueFrom"]["configMapKeyRef"],
-        );
-        variables.push((name, literal.map(Cow::Owned)));
-    }
-
+    let variables = parsed.add_variables(value, pod.namespace, &known);
     parsed.settings.shrink_to_fit();
     parsed.resolve_references(value, &known);
     parsed.add_configs(value, pod, |path| {
@@ -192,6 +178,32 @@ pub(super) fn parse_container(
 }
 
 impl ParsedContainer {
+    /// Adds the container's environment variables. Returns their names, each with its value if that is literal.
+    fn add_variables<'a>(
+        &mut self,
+        container: &'a Value,
+        namespace: &str,
+        known: &[(&str, Cow<'_, str>)],
+    ) -> Vec<(&'a str, Option<Cow<'a, str>>)> {
+        let mut variables = Vec::new();
+        for variable in list(container, "env") {
+            let Some(name) = variable["name"].as_str() else {
+                continue;
+            };
+
+            let literal =
+                literal_value(variable, namespace).map(|text| expand(&text, known).into_owned());
+            self.add_variable(
+                name,
+                literal.as_deref(),
+                &variable["valueFrom"]["configMapKeyRef"],
+            );
+            variables.push((name, literal.map(Cow::Owned)));
+        }
+
+        variables
+    }
+
     /// The arguments with the variables from ConfigMaps expanded. Empty if none needs that.
     pub(super) fn expanded_arguments(
         &self,

@@ -76,18 +76,37 @@ struct ResolvedContainer<'a> {
     takes_no_lock: bool,
 }
 
+impl ResolvedContainer<'_> {
+    /// The setting of a kind that takes effect: the last certain one, or else the last one. An uncertain name such as
+    /// `leaseName` does not show that there is an election, but it describes a known one.
+    fn setting(&self, kind: SettingKind) -> Option<&ElectionSetting> {
+        self.settings
+            .iter()
+            .map(|setting| &**setting)
+            .filter(|setting| setting.kind == kind)
+            .max_by_key(|setting| setting.certain)
+    }
+
+    /// The value of [`Self::setting`], unless it is empty or depends on a variable.
+    fn literal_value(&self, kind: SettingKind) -> Option<String> {
+        self.setting(kind)?
+            .value
+            .clone()
+            .filter(|value| !value.is_empty() && !value.contains('$'))
+    }
+}
+
 /// Detects the locks of a workload.
 pub(super) fn detect(
     workload: &Workload,
     configs: &ConfigMaps,
     accounts: &LeasePermissions,
 ) -> WorkloadLocks {
-    let detected_lock = |form| locate(workload, form);
     let mut detected = WorkloadLocks {
         others: workload
             .singletons
             .iter()
-            .map(|single| detected_lock(LockMechanism::Single(*single)))
+            .map(|single| locate(workload, LockMechanism::Single(*single)))
             .collect(),
         ..WorkloadLocks::default()
     };
@@ -103,92 +122,9 @@ pub(super) fn detect(
     }
 
     let writable = writable_leases(workload, accounts);
-    let account = || {
-        format!(
-            "ServiceAccount {} may update Leases",
-            workload.election_account.as_deref().unwrap_or_default()
-        )
-    };
-
-    let new_election =
-        |resolved: &ResolvedContainer<'_>, lock: Option<&SystemLock>, evidence: String| {
-            let (times, findings) = check_election(workload, resolved, lock);
-            DetectedElection {
-                lock: detected_lock(election_mechanism(
-                    workload, resolved, lock, writable, evidence,
-                )),
-                findings,
-                times,
-                cluster_wide_application: lock
-                    .filter(|lock| lock.is_cluster_wide)
-                    .map(|lock| lock.system),
-            }
-        };
-
     for resolved in &containers {
-        let (objects, others): (Vec<&SystemLock>, Vec<&SystemLock>) =
-            resolved.locks.iter().partition(|lock| lock.is_object());
-        let known = objects.iter().find(|lock| lock.has_known_image);
-        detected.controller = detected
-            .controller
-            .or_else(|| known.map(|lock| lock.system));
-
-        // A file lock only matters between pods that share a volume.
-        let others = others
-            .into_iter()
-            .filter(|lock| lock.kind != "file" || !workload.claims.written.is_empty());
-        detected.others.extend(others.map(|lock| {
-            detected_lock(non_lease_mechanism(
-                workload,
-                resolved.container,
-                lock,
-                lock.evidence(),
-            ))
-        }));
-
-        let enabled_by_default: Vec<_> = objects.iter().filter(|lock| lock.by_default).collect();
-        let evidence = match &resolved.state {
-            ElectionState::Enabled(source) => source.clone(),
-            // The permission to write Leases suggests that the election may be enabled.
-            ElectionState::Unknown(source) if writable.is_some() => {
-                format!(
-                    "{}, and the value of {source} is unknown, {MAY_BE_OFF}",
-                    account()
-                )
-            }
-            ElectionState::Unknown(source) if !enabled_by_default.is_empty() => {
-                format!("unless disabled by {source}, whose value is unknown, {MAY_BE_OFF}")
-            }
-            ElectionState::Configured(source)
-                if !resolved.takes_no_lock
-                    && (objects.is_empty() || !enabled_by_default.is_empty()) =>
-            {
-                source.clone()
-            }
-            ElectionState::Configured(_) | ElectionState::Unmentioned
-                if !enabled_by_default.is_empty() =>
-            {
-                detected.elections.extend(
-                    enabled_by_default
-                        .into_iter()
-                        .map(|lock| new_election(resolved, Some(lock), lock.evidence())),
-                );
-                continue;
-            }
-            _ => continue,
-        };
-
-        if objects.is_empty() {
-            detected
-                .elections
-                .push(new_election(resolved, None, evidence));
-        } else {
-            detected.elections.extend(
-                objects
-                    .into_iter()
-                    .map(|lock| new_election(resolved, Some(lock), evidence.clone())),
-            );
-        }
+        add_other_locks(workload, resolved, &mut detected);
+        add_elections(workload, resolved, writable, &mut detected);
     }
 
     // Some applications elect by default, but many charts grant the permission whether or not they pass the flag.
@@ -196,18 +132,131 @@ pub(super) fn detect(
         matches!(resolved.state, ElectionState::Unmentioned)
             && !resolved.locks.iter().any(SystemLock::is_object)
     });
-    let main = || {
-        containers
-            .iter()
-            .find(|resolved| !resolved.container.is_init && !resolved.takes_no_lock)
-    };
-
-    if let (Some(_), true, Some(main)) = (writable, has_no_evidence, main()) {
-        let evidence = format!("{}, which is the only evidence, {MAY_BE_OFF}", account());
-        detected.elections.push(new_election(main, None, evidence));
+    let main = containers
+        .iter()
+        .find(|resolved| !resolved.container.is_init && !resolved.takes_no_lock);
+    if let (Some(_), true, Some(main)) = (writable, has_no_evidence, main) {
+        let evidence = format!(
+            "{}, which is the only evidence, {MAY_BE_OFF}",
+            permission_evidence(workload)
+        );
+        detected
+            .elections
+            .push(detected_election(workload, main, None, writable, evidence));
     }
 
     detected
+}
+
+/// Adds a container's locks that are not Kubernetes objects.
+fn add_other_locks(
+    workload: &Workload,
+    resolved: &ResolvedContainer<'_>,
+    detected: &mut WorkloadLocks,
+) {
+    // A file lock only matters between pods that share a volume.
+    let others = resolved
+        .locks
+        .iter()
+        .filter(|lock| !lock.is_object())
+        .filter(|lock| lock.kind != "file" || !workload.claims.written.is_empty());
+
+    detected.others.extend(others.map(|lock| {
+        let mechanism = non_lease_mechanism(workload, resolved.container, lock, lock.evidence());
+        locate(workload, mechanism)
+    }));
+}
+
+/// Adds the elections that a container's settings enable, or that its application runs by default. Also records
+/// the controller, if its image is known.
+fn add_elections(
+    workload: &Workload,
+    resolved: &ResolvedContainer<'_>,
+    writable: Option<&WritableLeases>,
+    detected: &mut WorkloadLocks,
+) {
+    let objects: Vec<&SystemLock> = resolved
+        .locks
+        .iter()
+        .filter(|lock| lock.is_object())
+        .collect();
+    let known = objects.iter().find(|lock| lock.has_known_image);
+    detected.controller = detected
+        .controller
+        .or_else(|| known.map(|lock| lock.system));
+
+    let new_election =
+        |lock, evidence| detected_election(workload, resolved, lock, writable, evidence);
+    let enabled_by_default: Vec<_> = objects.iter().filter(|lock| lock.by_default).collect();
+    let evidence = match &resolved.state {
+        ElectionState::Enabled(source) => source.clone(),
+        // The permission to write Leases suggests that the election may be enabled.
+        ElectionState::Unknown(source) if writable.is_some() => {
+            format!(
+                "{}, and the value of {source} is unknown, {MAY_BE_OFF}",
+                permission_evidence(workload)
+            )
+        }
+        ElectionState::Unknown(source) if !enabled_by_default.is_empty() => {
+            format!("unless disabled by {source}, whose value is unknown, {MAY_BE_OFF}")
+        }
+        ElectionState::Configured(source)
+            if !resolved.takes_no_lock
+                && (objects.is_empty() || !enabled_by_default.is_empty()) =>
+        {
+            source.clone()
+        }
+        ElectionState::Configured(_) | ElectionState::Unmentioned
+            if !enabled_by_default.is_empty() =>
+        {
+            detected.elections.extend(
+                enabled_by_default
+                    .into_iter()
+                    .map(|lock| new_election(Some(lock), lock.evidence())),
+            );
+            return;
+        }
+        _ => return,
+    };
+
+    if objects.is_empty() {
+        detected.elections.push(new_election(None, evidence));
+    } else {
+        detected.elections.extend(
+            objects
+                .into_iter()
+                .map(|lock| new_election(Some(lock), evidence.clone())),
+        );
+    }
+}
+
+/// Describes the permission to write Leases as evidence of an election.
+fn permission_evidence(workload: &Workload) -> String {
+    format!(
+        "ServiceAccount {} may update Leases",
+        workload.election_account.as_deref().unwrap_or_default()
+    )
+}
+
+/// Describes one election of a container, with the problems of its configuration.
+fn detected_election(
+    workload: &Workload,
+    resolved: &ResolvedContainer<'_>,
+    lock: Option<&SystemLock>,
+    writable: Option<&WritableLeases>,
+    evidence: String,
+) -> DetectedElection {
+    let (times, findings) = check_election(workload, resolved, lock);
+    let mechanism = election_mechanism(workload, resolved, lock, writable, evidence);
+
+    DetectedElection {
+        lock: locate(workload, mechanism),
+        findings,
+        times,
+        cluster_wide_application: lock
+            .filter(|lock| lock.is_cluster_wide)
+            .map(|lock| lock.system),
+    }
 }
 
 /// Attributes a lock to its workload, and marks the evidence if the workload is inferred.
@@ -236,6 +285,45 @@ fn resolve_container<'a>(
     configs: &'a ConfigMaps,
     detected: &mut WorkloadLocks,
 ) -> ResolvedContainer<'a> {
+    let matched = match_catalog(workload, container, configs);
+    let settings = election_settings(workload, container, configs);
+    let state = election_state(&settings);
+
+    detected.findings.extend(
+        matched
+            .single_instances
+            .iter()
+            .filter_map(|alone| single_instance_finding(workload, container, *alone)),
+    );
+
+    let kinds = role_kinds(workload, container, configs, &matched);
+    detected
+        .roles
+        .extend(kinds.into_iter().map(|kind| ContainerRole {
+            container: container.name.clone(),
+            kind,
+        }));
+
+    if let Some(finding) = disabled_election_finding(workload, container, &state) {
+        detected.findings.push(finding);
+        detected.disabled.push(container.name.clone());
+    }
+
+    ResolvedContainer {
+        container,
+        settings,
+        state,
+        locks: matched.locks,
+        takes_no_lock: matched.takes_no_lock,
+    }
+}
+
+/// Matches a container against the catalog of known applications, with the values from its ConfigMaps.
+fn match_catalog(
+    workload: &Workload,
+    container: &ParsedContainer,
+    configs: &ConfigMaps,
+) -> ContainerMatch {
     let namespace = &workload.id.namespace;
     let referred = container
         .config_variables
@@ -258,7 +346,6 @@ fn resolve_container<'a>(
             .filter_map(|(name, _)| configs.signs(namespace, name))
             .collect::<Vec<_>>()
     };
-
     let certain: Vec<&SignSet> = [&referred, &container.signs, &workload.signs]
         .into_iter()
         .chain(config_signs(true))
@@ -269,89 +356,85 @@ fn resolve_container<'a>(
         replaces_entrypoint: container.replaces_entrypoint,
     };
 
-    let settings = election_settings(workload, container, configs);
-    let state = election_state(&settings);
-
     let workload_name = systems::WorkloadName {
         name: &workload.id.name,
         namespace,
     };
-    let ContainerMatch {
-        locks,
-        single_instances: alone,
-        takes_no_lock,
-        is_pooler,
-    } = catalog().match_container(&view, workload_name);
+    catalog().match_container(&view, workload_name)
+}
 
-    let WorkloadLocks {
-        findings,
-        roles,
-        disabled,
-        ..
-    } = detected;
-    findings.extend(
-        alone
+/// The roles of a container that can conflict with those of other workloads.
+fn role_kinds(
+    workload: &Workload,
+    container: &ParsedContainer,
+    configs: &ConfigMaps,
+    matched: &ContainerMatch,
+) -> Vec<RoleKind> {
+    let mut kinds: Vec<_> = matched
+        .is_pooler
+        .then_some(RoleKind::Pooler)
+        .into_iter()
+        .collect();
+    let Some(backend) = &container.backend else {
+        return kinds;
+    };
+
+    // `election_account` is set only for a long-running workload whose manifest is in the input.
+    let is_running =
+        workload.election_account.is_some() && !workload.is_stopped && !workload.is_owned;
+    let copies = matched
+        .single_instances
+        .iter()
+        .copied()
+        .filter(|alone| is_running && alone.fix.is_none());
+    kinds.extend(copies.map(|alone| RoleKind::Single(alone, backend.hash)));
+
+    if let Some(lock) = matched.locks.iter().find(|lock| lock.needs_session) {
+        let namespace = &workload.id.namespace;
+        let configured = container
+            .configs
+            .keys()
+            .flat_map(|name| configs.database_hosts(namespace, name));
+        let hosts = backend
+            .database_hosts
             .iter()
-            .filter_map(|alone| single_instance_finding(workload, container, *alone)),
-    );
-
-    let mut kinds: Vec<_> = is_pooler.then_some(RoleKind::Pooler).into_iter().collect();
-    if let Some(backend) = &container.backend {
-        // `election_account` is set only for a long-running workload whose manifest is in the input.
-        let is_running =
-            workload.election_account.is_some() && !workload.is_stopped && !workload.is_owned;
-        let copies = alone
-            .into_iter()
-            .filter(|alone| is_running && alone.fix.is_none());
-        kinds.extend(copies.map(|alone| RoleKind::Single(alone, backend.hash)));
-        kinds.extend(locks.iter().find(|lock| lock.needs_session).map(|lock| {
-            let configured = container
-                .configs
-                .keys()
-                .flat_map(|name| configs.database_hosts(namespace, name));
-            let hosts = backend
-                .database_hosts
-                .iter()
-                .cloned()
-                .chain(configured.map(str::to_owned));
-            RoleKind::SessionLocks(lock.system, hosts.collect())
-        }));
+            .cloned()
+            .chain(configured.map(str::to_owned));
+        kinds.push(RoleKind::SessionLocks(lock.system, hosts.collect()));
     }
 
-    roles.extend(kinds.into_iter().map(|kind| ContainerRole {
-        container: container.name.clone(),
-        kind,
-    }));
+    kinds
+}
 
-    if let (ElectionState::Disabled(source), PodConcurrency::Several(why)) =
-        (&state, &workload.concurrency)
-    {
-        let message = format!(
-            "container {:?}: leader election is disabled ({source}), and {why}: all pods are active at once. \
+/// Reports a container whose election is disabled, although its workload has several pods.
+fn disabled_election_finding(
+    workload: &Workload,
+    container: &ParsedContainer,
+    state: &ElectionState,
+) -> Option<AuditFinding> {
+    let (ElectionState::Disabled(source), PodConcurrency::Several(why)) =
+        (state, &workload.concurrency)
+    else {
+        return None;
+    };
+
+    let message = format!(
+        "container {:?}: leader election is disabled ({source}), and {why}: all pods are active at once. \
              Enable it, or run one pod",
-            container.name
-        );
-        // The pods of a DaemonSet usually work on their own nodes.
-        let severity = if &*workload.id.kind == "DaemonSet" {
-            Severity::Info
-        } else {
-            Severity::Warning
-        };
-        findings.push(
-            rule::RUNS_MORE_THAN_ONCE
-                .finds(&container.name, message)
-                .at_most(severity),
-        );
-        disabled.push(container.name.clone());
-    }
+        container.name
+    );
+    // The pods of a DaemonSet usually work on their own nodes.
+    let severity = if &*workload.id.kind == "DaemonSet" {
+        Severity::Info
+    } else {
+        Severity::Warning
+    };
 
-    ResolvedContainer {
-        container,
-        settings,
-        state,
-        locks,
-        takes_no_lock,
-    }
+    Some(
+        rule::RUNS_MORE_THAN_ONCE
+            .finds(&container.name, message)
+            .at_most(severity),
+    )
 }
 
 /// Returns all election settings of a container. Later entries take precedence.
@@ -466,21 +549,6 @@ fn election_mechanism(
         return non_lease_mechanism(workload, resolved.container, lock, evidence);
     }
 
-    // A name such as `leaseName` does not show that there is an election, but it describes a known one.
-    let setting = |what: SettingKind| {
-        resolved
-            .settings
-            .iter()
-            .filter(|setting| setting.kind == what)
-            .max_by_key(|setting| setting.certain)
-    };
-    let last = |what| {
-        setting(what)?
-            .value
-            .clone()
-            .filter(|value| !value.is_empty() && !value.contains('$'))
-    };
-
     // With several Leases, a generic name setting cannot be attributed to one of them.
     let has_one_lease = resolved
         .locks
@@ -491,27 +559,28 @@ fn election_mechanism(
     let only_writable = writable
         .filter(|writable| writable.len() == 1)
         .and_then(|writable| writable.first().cloned());
-    let generic_setting = |what| has_one_lease.then(|| last(what)).flatten();
-
-    // An application-specific setting takes precedence over a generic one.
-    let named = |defined: Option<&ResolvedName>, generic: Option<String>| match defined {
-        Some(defined) if defined.is_set || generic.is_none() => Some(defined.text.clone()),
-        _ => generic,
-    };
-    let name = named(
+    let generic_name = has_one_lease
+        .then(|| resolved.literal_value(SettingKind::Name))
+        .flatten();
+    let name = preferred_name(
         lock.and_then(|lock| lock.name.as_ref()),
-        generic_setting(SettingKind::Name).or_else(|| only_writable.filter(|_| has_one_lease)),
+        generic_name.or_else(|| only_writable.filter(|_| has_one_lease)),
     );
 
     // A variable that the input does not define replaces the default, and usually holds the pod's namespace.
-    let unresolved = setting(SettingKind::Namespace).filter(|setting| setting.value.is_none());
-    let generic = last(SettingKind::Namespace)
+    let unresolved = resolved
+        .setting(SettingKind::Namespace)
+        .filter(|setting| setting.value.is_none());
+    let generic = resolved
+        .literal_value(SettingKind::Namespace)
         .or_else(|| unresolved.map(|_| workload.id.namespace.to_string()));
-    let namespace = named(lock.and_then(|lock| lock.namespace.as_ref()), generic).map(Into::into);
+    let namespace =
+        preferred_name(lock.and_then(|lock| lock.namespace.as_ref()), generic).map(Into::into);
     let namespace = namespace.unwrap_or_else(|| workload.id.namespace.clone());
 
     let container = resolved.container.name.clone();
-    let legacy_kind = match last(SettingKind::LockKind)
+    let legacy_kind = match resolved
+        .literal_value(SettingKind::LockKind)
         .as_deref()
         .map(str::to_ascii_lowercase)
         .as_deref()
@@ -536,6 +605,15 @@ fn election_mechanism(
         name,
         token: TokenKind::None,
         shown_by: evidence,
+    }
+}
+
+/// Chooses between the name that the catalog defines and a generic setting. An application-specific setting takes
+/// precedence over the generic one, which takes precedence over the application's default.
+fn preferred_name(defined: Option<&ResolvedName>, generic: Option<String>) -> Option<String> {
+    match defined {
+        Some(defined) if defined.is_set || generic.is_none() => Some(defined.text.clone()),
+        _ => generic,
     }
 }
 

@@ -11,6 +11,7 @@ use serde_json::{Map, Value, json};
 use super::{
     collect::InventoryFact,
     concurrency::PodConcurrency,
+    container::ParsedContainer,
     settings,
     workload::{self, InferredFrom, Workload},
 };
@@ -39,31 +40,17 @@ pub(crate) struct Release {
     values: Value,
 }
 
+/// Parses Helm values that are written as YAML in a string. Null if they are absent or invalid.
+fn embedded_values(value: &Value) -> Value {
+    value
+        .as_str()
+        .and_then(yaml::parse_value)
+        .unwrap_or_default()
+}
+
 impl Release {
     /// Reads the releases in a Flux `HelmRelease`, an Argo CD `Application` or a k3s `HelmChart`.
     pub(crate) fn read(object: &Value) -> Vec<Self> {
-        let text = |value: &Value| value.as_str().map(str::to_owned);
-        let yaml = |value: &Value| {
-            value
-                .as_str()
-                .and_then(yaml::parse_value)
-                .unwrap_or_default()
-        };
-
-        let release = |chart: &Value, namespace: &Value, values| {
-            let chart = chart
-                .as_str()?
-                .trim_end_matches('/')
-                .rsplit('/')
-                .next()?
-                .to_owned();
-            Some(Self {
-                chart,
-                namespace: text(namespace),
-                values,
-            })
-        };
-
         let spec = &object["spec"];
         let group = object["apiVersion"]
             .as_str()
@@ -74,58 +61,82 @@ impl Release {
             object["kind"].as_str().unwrap_or_default(),
         ) {
             ("helm.toolkit.fluxcd.io", "HelmRelease") => {
-                // With `chartRef`, the source or the release is usually named after the chart.
-                let names = [
-                    &spec["chart"]["spec"]["chart"],
-                    &spec["chartRef"]["name"],
-                    &object["metadata"]["name"],
-                ];
-                let is_known = |name: &&Value| {
-                    name.as_str()
-                        .and_then(|name| catalog().chart(name))
-                        .is_some()
-                };
-                let known = names
-                    .into_iter()
-                    .filter(|_| !names[0].is_string())
-                    .find(is_known);
-                let chart = known.or_else(|| names.into_iter().find(|name| name.is_string()));
-                chart
-                    .and_then(|chart| {
-                        release(chart, &spec["targetNamespace"], spec["values"].clone())
-                    })
+                Self::from_flux(object).into_iter().collect()
+            }
+            ("helm.cattle.io", "HelmChart") => {
+                let values = embedded_values(&spec["valuesContent"]);
+                Self::from_fields(&spec["chart"], &spec["targetNamespace"], values)
                     .into_iter()
                     .collect()
             }
-            ("helm.cattle.io", "HelmChart") => release(
-                &spec["chart"],
-                &spec["targetNamespace"],
-                yaml(&spec["valuesContent"]),
-            )
-            .into_iter()
-            .collect(),
             ("argoproj.io", "Application" | "ApplicationSet") => {
                 let spec = spec.pointer("/template/spec").unwrap_or(spec);
-                let read = |source: &Value| {
-                    let helm = &source["helm"];
-                    let chart = Self::argo_chart(source)?;
-                    let mut values = helm
-                        .get("valuesObject")
-                        .cloned()
-                        .unwrap_or_else(|| yaml(&helm["values"]));
-                    for parameter in helm["parameters"].as_array().into_iter().flatten() {
-                        set(
-                            &mut values,
-                            parameter["name"].as_str().unwrap_or_default(),
-                            &parameter["value"],
-                        );
-                    }
-                    release(chart, &spec["destination"]["namespace"], values)
-                };
-                Self::argo_sources(object).filter_map(read).collect()
+                Self::argo_sources(object)
+                    .filter_map(|source| Self::from_argo_source(spec, source))
+                    .collect()
             }
             _ => Vec::new(),
         }
+    }
+
+    /// A release of the chart that is named by the last segment of `chart`. `None` if that is not a string.
+    fn from_fields(chart: &Value, namespace: &Value, values: Value) -> Option<Self> {
+        let chart = chart
+            .as_str()?
+            .trim_end_matches('/')
+            .rsplit('/')
+            .next()?
+            .to_owned();
+
+        Some(Self {
+            chart,
+            namespace: namespace.as_str().map(str::to_owned),
+            values,
+        })
+    }
+
+    /// Reads a Flux `HelmRelease`.
+    fn from_flux(object: &Value) -> Option<Self> {
+        let spec = &object["spec"];
+
+        // With `chartRef`, the source or the release is usually named after the chart.
+        let names = [
+            &spec["chart"]["spec"]["chart"],
+            &spec["chartRef"]["name"],
+            &object["metadata"]["name"],
+        ];
+        let is_known = |name: &&Value| {
+            name.as_str()
+                .and_then(|name| catalog().chart(name))
+                .is_some()
+        };
+        let known = names
+            .into_iter()
+            .filter(|_| !names[0].is_string())
+            .find(is_known);
+        let chart = known.or_else(|| names.into_iter().find(|name| name.is_string()))?;
+
+        Self::from_fields(chart, &spec["targetNamespace"], spec["values"].clone())
+    }
+
+    /// Reads one source of the Argo CD `Application` with this `spec`. `None` if it names no chart.
+    fn from_argo_source(spec: &Value, source: &Value) -> Option<Self> {
+        let helm = &source["helm"];
+        let chart = Self::argo_chart(source)?;
+
+        let mut values = helm
+            .get("valuesObject")
+            .cloned()
+            .unwrap_or_else(|| embedded_values(&helm["values"]));
+        for parameter in helm["parameters"].as_array().into_iter().flatten() {
+            set(
+                &mut values,
+                parameter["name"].as_str().unwrap_or_default(),
+                &parameter["value"],
+            );
+        }
+
+        Self::from_fields(chart, &spec["destination"]["namespace"], values)
     }
 
     /// The name, address or path of the chart in a source of an Argo CD `Application`.
@@ -228,19 +239,7 @@ impl Release {
             let mut workload = workload::parse(&object, "", &target, place)?;
             let container = workload.containers.first_mut()?;
 
-            flatten_value("", &values, &mut |key: &str, value: &str| {
-                container
-                    .settings
-                    .extend(settings::from_entry(key, Some(value), || {
-                        format!("value {key}")
-                    }));
-                // Charts nest an application's own settings under a key of their choice.
-                for start in key.match_indices('.').map(|(dot, _)| dot + 1).chain([0]) {
-                    catalog()
-                        .signs
-                        .scan_setting(&key[start..], value, &mut container.signs);
-                }
-            });
+            add_values(container, &values);
 
             Some(InventoryFact::Workload(Workload {
                 inferred_from: Some(Box::new(InferredFrom {
@@ -293,6 +292,24 @@ impl Release {
             replicas: replicas(own).unwrap_or(1),
         })
     }
+}
+
+/// Records the election settings and catalog signs in a chart's values as those of a container.
+fn add_values(container: &mut ParsedContainer, values: &Value) {
+    flatten_value("", values, &mut |key: &str, value: &str| {
+        container
+            .settings
+            .extend(settings::from_entry(key, Some(value), || {
+                format!("value {key}")
+            }));
+
+        // Charts nest an application's own settings under a key of their choice.
+        for start in key.match_indices('.').map(|(dot, _)| dot + 1).chain([0]) {
+            catalog()
+                .signs
+                .scan_setting(&key[start..], value, &mut container.signs);
+        }
+    });
 }
 
 /// A container that a chart is assumed to create.
@@ -386,18 +403,6 @@ fn manifest(name: &str, image: &str, default_arguments: &[String], values: &Valu
             .map_or_else(|| value.to_string(), str::to_owned)
     };
 
-    let entries = |keys: &[&str], from_pair: &dyn Fn(&str, &Value) -> Value| -> Vec<Value> {
-        let of_key = |key: &&str| match &values[*key] {
-            Value::Array(items) => items.clone(),
-            Value::Object(pairs) => pairs
-                .iter()
-                .map(|(name, value)| from_pair(name, value))
-                .collect(),
-            _ => Vec::new(),
-        };
-        keys.iter().flat_map(of_key).collect()
-    };
-
     let flag = |name: &str, value: &Value| {
         format!("--{}={}", name.trim_start_matches('-'), scalar(value)).into()
     };
@@ -410,15 +415,37 @@ fn manifest(name: &str, image: &str, default_arguments: &[String], values: &Valu
         .iter()
         .map(|argument| argument.as_str().into())
         .collect();
-    arguments.extend(entries(&["args", "extraArgs", "additionalArgs"], &flag));
+    arguments.extend(list_entries(
+        values,
+        &["args", "extraArgs", "additionalArgs"],
+        &flag,
+    ));
 
     let mut variables = vec![
         json!({"name": "POD_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}),
     ];
-    variables.extend(entries(
+    variables.extend(list_entries(
+        values,
         &["env", "extraEnv", "extraEnvs", "extraEnvVars"],
         &variable,
     ));
 
     json!({"name": name, "image": image, "command": values["command"], "args": arguments, "env": variables})
+}
+
+/// The items of the lists under `keys`. A chart can also use a map, whose pairs `from_pair` converts to items.
+fn list_entries(
+    values: &Value,
+    keys: &[&str],
+    from_pair: &dyn Fn(&str, &Value) -> Value,
+) -> Vec<Value> {
+    let of_key = |key: &&str| match &values[*key] {
+        Value::Array(items) => items.clone(),
+        Value::Object(pairs) => pairs
+            .iter()
+            .map(|(name, value)| from_pair(name, value))
+            .collect(),
+        _ => Vec::new(),
+    };
+    keys.iter().flat_map(of_key).collect()
 }

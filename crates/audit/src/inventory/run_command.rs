@@ -29,25 +29,29 @@ pub(crate) fn parse(arguments: &[impl AsRef<str>]) -> Box<[RunLock]> {
 
     let is_run =
         |at: &usize| words[at - 1].rsplit('/').next() == Some("fencedlock") && words[*at] == "run";
-    let run_lock = |at: usize| {
-        let flags: Vec<_> = words[at + 1..]
-            .iter()
-            .copied()
-            .take_while(|word| *word != "--")
-            .collect();
-        let name = value(&flags, "--lock")?;
-        let namespace = value(&flags, "--namespace").or_else(|| value(&flags, "-n"));
-        let is_known = |text: &&str| !text.contains(['$', '`']);
-        Some(RunLock {
-            name: (is_known(&name) && namespace.iter().all(is_known)).then(|| name.to_owned()),
-            namespace: namespace.map(str::to_owned),
-        })
-    };
+    let run_lock = |at: usize| lock_of_run(&words[at + 1..]);
 
     (1..words.len())
         .filter(is_run)
         .filter_map(run_lock)
         .collect()
+}
+
+/// Reads `--lock` and `--namespace` from the words after `fencedlock run`.
+fn lock_of_run(words: &[&str]) -> Option<RunLock> {
+    let flags: Vec<_> = words
+        .iter()
+        .copied()
+        .take_while(|word| *word != "--")
+        .collect();
+    let name = value(&flags, "--lock")?;
+    let namespace = value(&flags, "--namespace").or_else(|| value(&flags, "-n"));
+
+    let is_known = |text: &&str| !text.contains(['$', '`']);
+    Some(RunLock {
+        name: (is_known(&name) && namespace.iter().all(is_known)).then(|| name.to_owned()),
+        namespace: namespace.map(str::to_owned),
+    })
 }
 
 /// The value of `flag VALUE` or `flag=VALUE`, without shell quotes.

@@ -69,13 +69,9 @@ pub fn manifests(
             continue;
         }
 
-        let is_same =
-            |own: &&&UndeclaredLock<'_>| own.detected.iter().any(|own| std::ptr::eq(*own, lock));
-        let sites = in_both
-            .iter()
-            .find(is_same)
-            .map_or(&[][..], |own| &own.sites);
-        let (namespace, lease) = (key.0, key.1.or_else(|| lease_in_source(sites.first()?)));
+        let sites = sites_of(lock, &in_both);
+        let namespace = key.0;
+        let lease = key.1.or_else(|| lease_in_source(sites.first()?));
 
         let preferred = match &lock.form {
             LockMechanism::Elsewhere { .. } => None,
@@ -117,6 +113,14 @@ pub fn manifests(
     }
 
     text
+}
+
+/// The places in source code that take the same lock as one in the manifests.
+fn sites_of<'a>(lock: &DetectedLock, in_both: &[&'a UndeclaredLock<'a>]) -> &'a [&'a LockSite] {
+    in_both
+        .iter()
+        .find(|own| own.detected.iter().any(|own| std::ptr::eq(*own, lock)))
+        .map_or(&[][..], |own| &own.sites)
 }
 
 /// Derives an object name from the fixed start of a lock's name, or else from its function.
@@ -401,6 +405,19 @@ fn write_lock(
     let references = references(sites);
     let sources = (!sites.is_empty()).then_some((SiteDeclaration::ANNOTATION, &*references));
     LockHead::undecided(name, namespace, annotation).write(text, sources)?;
+
+    write_coordinator(text, lock, name, namespace, lease)
+}
+
+/// Writes `spec.coordinator`: the Lease if it is known, or else what the lock's mechanism suggests.
+fn write_coordinator(
+    text: &mut String,
+    lock: &DetectedLock,
+    name: &str,
+    namespace: &str,
+    lease: Option<&str>,
+) -> fmt::Result {
+    let object = &lock.object;
 
     match (lease, &lock.form) {
         (Some(lease), _) => text.write_str(&lease_coordinator(lease)),

@@ -140,36 +140,12 @@ fn classify_duration(name: &str) -> Option<SettingKind> {
 
 /// The settings on a command line.
 pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Vec<ElectionSetting> {
-    // A shell's command line is one argument.
-    let words: Vec<&str> = arguments
-        .flat_map(|argument| {
-            let is_line = argument.contains("-lead")
-                || argument.contains("--")
-                || argument.contains("LEADER");
-            if is_line {
-                shell_words(argument).collect()
-            } else {
-                vec![argument]
-            }
-        })
-        .collect();
+    let words: Vec<&str> = arguments.flat_map(words_of).collect();
 
     let mut settings = Vec::new();
     for (index, word) in words.iter().enumerate() {
         let Some(rest) = word.strip_prefix('-') else {
-            // A shell variable assignment, as in "LEADER_ELECT=true manager".
-            let assigned = word.split_once('=').filter(|(name, _)| {
-                name.bytes()
-                    .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == b'_')
-            });
-            settings.extend(assigned.and_then(|(name, value)| {
-                let value = value.trim_matches(['"', '\'']);
-                from_entry(
-                    name,
-                    Some(value).filter(|value| !value.contains('$')),
-                    || format!("variable {name}"),
-                )
-            }));
+            settings.extend(from_assignment(word));
             continue;
         };
 
@@ -194,14 +170,7 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
         let value = value.trim_matches(['"', '\'']);
 
         // "$(POD_NAME)" is expanded at run time.
-        let variable = value
-            .strip_prefix('$')
-            .map(|name| name.trim_matches(['(', ')', '{', '}']))
-            .filter(|name| {
-                name.bytes()
-                    .all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c))
-            })
-            .map(|name| (String::new(), name.to_owned()));
+        let variable = variable_name(value).map(|name| (String::new(), name.to_owned()));
 
         let value = (!value.contains('$')).then(|| value.to_owned());
         let source = format!(
@@ -220,6 +189,43 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
     settings
 }
 
+/// Splits an argument into words if it may be a shell's command line with election settings.
+fn words_of(argument: &str) -> Vec<&str> {
+    let is_line =
+        argument.contains("-lead") || argument.contains("--") || argument.contains("LEADER");
+    if is_line {
+        shell_words(argument).collect()
+    } else {
+        vec![argument]
+    }
+}
+
+/// Parses a setting from a shell variable assignment, as in `LEADER_ELECT=true manager`.
+fn from_assignment(word: &str) -> Option<ElectionSetting> {
+    let (name, value) = word.split_once('=').filter(|(name, _)| {
+        name.bytes()
+            .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == b'_')
+    })?;
+
+    let value = value.trim_matches(['"', '\'']);
+    from_entry(
+        name,
+        Some(value).filter(|value| !value.contains('$')),
+        || format!("variable {name}"),
+    )
+}
+
+/// The name of the variable, if a value is a reference such as `$(NAME)`, `${NAME}` or `$NAME`.
+fn variable_name(value: &str) -> Option<&str> {
+    value
+        .strip_prefix('$')
+        .map(|name| name.trim_matches(['(', ')', '{', '}']))
+        .filter(|name| {
+            name.bytes()
+                .all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c))
+        })
+}
+
 /// Parses a setting from an environment variable or a configuration entry.
 pub(super) fn from_entry(
     name: &str,
@@ -227,22 +233,8 @@ pub(super) fn from_entry(
     source: impl FnOnce() -> String,
 ) -> Option<ElectionSetting> {
     // A file can nest the settings under any key, as in `controller.ha.lease-name`.
-    let nested = || {
-        let mut suffixes = name
-            .match_indices('.')
-            .filter_map(|(dot, _)| classify(&name[dot + 1..]));
-        suffixes.find(|(kind, _)| {
-            !matches!(
-                kind,
-                SettingKind::Identity
-                    | SettingKind::RequestTimeout
-                    | SettingKind::Enable
-                    | SettingKind::Disable
-            )
-        })
-    };
-
-    let (kind, certain) = classify(name).or_else(|| nested().map(|(kind, _)| (kind, false)))?;
+    let (kind, certain) =
+        classify(name).or_else(|| classify_nested(name).map(|kind| (kind, false)))?;
 
     let millis = ["_ms", "-ms", "Ms", "MS", "millis", "Millis"]
         .iter()
@@ -261,6 +253,22 @@ pub(super) fn from_entry(
         source: source(),
         reference: None,
         certain,
+    })
+}
+
+/// Classifies a dotted name by its longest suffix that is a setting. Skips the kinds that other features also use.
+fn classify_nested(name: &str) -> Option<SettingKind> {
+    let suffixes = name
+        .match_indices('.')
+        .filter_map(|(dot, _)| classify(&name[dot + 1..]));
+    suffixes.map(|(kind, _)| kind).find(|kind| {
+        !matches!(
+            kind,
+            SettingKind::Identity
+                | SettingKind::RequestTimeout
+                | SettingKind::Enable
+                | SettingKind::Disable
+        )
     })
 }
 

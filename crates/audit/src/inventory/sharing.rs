@@ -3,7 +3,7 @@
 //!
 //! Start with [`findings`].
 
-use fencedlock_catalog::findings::catalogue as rule;
+use fencedlock_catalog::findings::{AuditFinding, catalogue as rule};
 
 use super::{
     declarations::Declarations,
@@ -97,27 +97,14 @@ pub(super) fn findings(
         let longest = candidates.iter().max_by_key(|candidate| candidate.times);
         for candidate in candidates {
             let LeaseCandidate {
-                namespace,
                 lease,
                 container,
                 detected,
                 times,
+                ..
             } = candidate;
-
-            let shares = (detected.object != first.detected.object && !is_named(&candidate)).then(|| {
-                let elects = detected.form.elects();
-                let does = if first.detected.form.may_be_off() { "may" } else { "does" };
-                let condition = condition_for_both(detected, first.detected);
-                let message = format!(
-                    "container {container:?} {elects} a leader on Lease {namespace}/{lease}, and so {does} {}: {condition}\
-                     only one is active at a time, while the other waits silently. Give each its own Lease. \
-                     If they share the lock intentionally, list both in the annotation {} of its FencedLock",
-                    first.detected.object,
-                    Declarations::ANNOTATION
-                );
-                rule::WORKLOADS_SHARE_LEASE.finds(*container, message)
-            });
-
+            let shares = (detected.object != first.detected.object && !is_named(&candidate))
+                .then(|| shared_lease_finding(candidate, first));
             let early_takeover = longest.and_then(|other| {
                 timing::check_shared_lease(
                     container,
@@ -138,4 +125,34 @@ pub(super) fn findings(
     }
 
     findings
+}
+
+/// Reports that `candidate` elects a leader on the same Lease as `first`.
+fn shared_lease_finding(
+    candidate: &LeaseCandidate<'_>,
+    first: &LeaseCandidate<'_>,
+) -> AuditFinding {
+    let LeaseCandidate {
+        namespace,
+        lease,
+        container,
+        detected,
+        ..
+    } = candidate;
+    let elects = detected.form.elects();
+    let does = if first.detected.form.may_be_off() {
+        "may"
+    } else {
+        "does"
+    };
+    let condition = condition_for_both(detected, first.detected);
+
+    let message = format!(
+        "container {container:?} {elects} a leader on Lease {namespace}/{lease}, and so {does} {}: {condition}\
+                     only one is active at a time, while the other waits silently. Give each its own Lease. \
+                     If they share the lock intentionally, list both in the annotation {} of its FencedLock",
+        first.detected.object,
+        Declarations::ANNOTATION
+    );
+    rule::WORKLOADS_SHARE_LEASE.finds(*container, message)
 }

@@ -31,20 +31,7 @@ pub(crate) fn check(
     settings: &[Cow<'_, ElectionSetting>],
     [default_lease, default_renew, default_retry]: [u64; 3],
 ) -> (ElectionDeadlines, Vec<AuditFinding>) {
-    let set = |what: SettingKind| {
-        let found = settings.iter().rev().find(|setting| {
-            setting.kind == what
-                && setting
-                    .value
-                    .as_ref()
-                    .is_some_and(|value| !value.is_empty())
-        })?;
-        Some((
-            parse_duration(found.value.as_deref()?)?,
-            found.source.as_str(),
-        ))
-    };
-
+    let set = |kind| configured_duration(settings, kind);
     let lease = set(SettingKind::LeaseDuration);
     let renew = set(SettingKind::RenewDeadline);
     let retry = set(SettingKind::RetryPeriod);
@@ -105,19 +92,43 @@ pub(crate) fn check(
     if let Some((lease_duration, source)) =
         lease.filter(|(lease_duration, _)| *lease_duration >= LONG_LEASE_THRESHOLD)
     {
-        let message = format!(
-            "container {container:?}: the lease lasts {} ({source}): after a crash, no replica can take \
-             over for that long. Keep the lease short, and let a write boundary refuse the former owner",
-            seconds(lease_duration)
-        );
-        findings.push(rule::LONG_LEASE.finds(container, message));
+        findings.push(long_lease_finding(container, lease_duration, source));
     }
 
     (times, findings)
 }
 
+/// The duration in the last non-empty setting of a kind, and the source of that setting.
+fn configured_duration<'a>(
+    settings: &'a [Cow<'_, ElectionSetting>],
+    kind: SettingKind,
+) -> Option<(Duration, &'a str)> {
+    let found = settings.iter().rev().find(|setting| {
+        setting.kind == kind
+            && setting
+                .value
+                .as_ref()
+                .is_some_and(|value| !value.is_empty())
+    })?;
+
+    Some((
+        parse_duration(found.value.as_deref()?)?,
+        found.source.as_str(),
+    ))
+}
+
+/// Reports a lease that lasts at least [`LONG_LEASE_THRESHOLD`]. `source` is the setting that configures it.
+fn long_lease_finding(container: &str, lease_duration: Duration, source: &str) -> AuditFinding {
+    let message = format!(
+        "container {container:?}: the lease lasts {} ({source}): after a crash, no replica can take \
+             over for that long. Keep the lease short, and let a write boundary refuse the former owner",
+        seconds(lease_duration)
+    );
+    rule::LONG_LEASE.finds(container, message)
+}
+
 /// Reports a possible early takeover from another workload that uses the same Lease with a longer duration.
-/// Current client-go waits for the duration that the holder wrote, but other clients use their own.
+/// Current client-go waits for the duration that the owner wrote, but other clients use their own.
 pub(super) fn check_shared_lease(
     container: &str,
     times: ElectionDeadlines,

@@ -13,7 +13,7 @@ use super::{
     declarations::parse_workload_ref,
     detected_lock::{DetectedLock, LockMechanism},
     elections,
-    permissions::{AccountKey, ManifestRbac},
+    permissions::{AccountKey, LeasePermissions, ManifestRbac},
     workload::Workload,
 };
 
@@ -65,59 +65,68 @@ impl<'a> WorkerAccounts<'a> {
             .iter()
             .filter(|workload| workload.has_pods() && workload.inferred_from.is_none())
         {
-            let id = &workload.id;
-            let account = account_of(workload);
-            let usage = workers.usage.entry(account.clone()).or_default();
-
-            // A custom resource without a pod template does not show its account.
-            let is_listed = !workload.is_owned && !workload.images.is_empty();
-            let listed = is_listed.then(|| format!("{} {}", id.kind, id.name));
-            if matches!(
-                &*id.kind,
-                "Deployment" | "StatefulSet" | "DaemonSet" | "CronJob"
-            ) {
-                usage.lasting.extend(listed.clone());
-            }
-            usage.workloads.extend(listed);
-            usage.images.extend_from_slice(&workload.images);
-
-            let elections = elections::detect(workload, configs, &lease_permissions).elections;
-            let has_several = elections.len() > 1;
-            for election in elections {
-                let LockMechanism::Election {
-                    lease,
-                    namespace,
-                    container,
-                    ..
-                } = election.lock.form
-                else {
-                    continue;
-                };
-                if let Some(lease) = lease {
-                    usage.elections.insert(format!("Lease {namespace}/{lease}"));
-                    workers
-                        .candidates
-                        .entry((namespace.clone(), lease.clone()))
-                        .or_insert(workload);
-                    workers
-                        .by_lease
-                        .entry((namespace, lease))
-                        .or_default()
-                        .insert(account.clone());
-                } else if has_several {
-                    // A Lease of unknown name may be shared with another workload, but two containers of one
-                    // pod are assumed to use different Leases.
-                    usage.elections.insert(format!("container {container}"));
-                }
-            }
-
-            workers.by_workload.insert(
-                (&id.namespace, id.kind.to_ascii_lowercase(), &id.name),
-                workload,
-            );
+            workers.add_workload(workload, configs, &lease_permissions);
         }
 
         workers
+    }
+
+    /// Indexes a workload by its name and its Leases, and records how it uses its ServiceAccount.
+    fn add_workload(
+        &mut self,
+        workload: &'a Workload,
+        configs: &ConfigMaps,
+        lease_permissions: &LeasePermissions,
+    ) {
+        let id = &workload.id;
+        let account = account_of(workload);
+        let usage = self.usage.entry(account.clone()).or_default();
+
+        // A custom resource without a pod template does not show its account.
+        let is_listed = !workload.is_owned && !workload.images.is_empty();
+        let listed = is_listed.then(|| format!("{} {}", id.kind, id.name));
+        if matches!(
+            &*id.kind,
+            "Deployment" | "StatefulSet" | "DaemonSet" | "CronJob"
+        ) {
+            usage.lasting.extend(listed.clone());
+        }
+        usage.workloads.extend(listed);
+        usage.images.extend_from_slice(&workload.images);
+
+        let elections = elections::detect(workload, configs, lease_permissions).elections;
+        let has_several = elections.len() > 1;
+        for election in elections {
+            let LockMechanism::Election {
+                lease,
+                namespace,
+                container,
+                ..
+            } = election.lock.form
+            else {
+                continue;
+            };
+
+            if let Some(lease) = lease {
+                usage.elections.insert(format!("Lease {namespace}/{lease}"));
+                self.candidates
+                    .entry((namespace.clone(), lease.clone()))
+                    .or_insert(workload);
+                self.by_lease
+                    .entry((namespace, lease))
+                    .or_default()
+                    .insert(account.clone());
+            } else if has_several {
+                // A Lease of unknown name may be shared with another workload, but two containers of one
+                // pod are assumed to use different Leases.
+                usage.elections.insert(format!("container {container}"));
+            }
+        }
+
+        self.by_workload.insert(
+            (&id.namespace, id.kind.to_ascii_lowercase(), &id.name),
+            workload,
+        );
     }
 
     pub(crate) fn usage(&self, account: &AccountKey) -> &AccountUsage {

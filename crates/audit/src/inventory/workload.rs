@@ -164,12 +164,7 @@ pub(crate) fn parse(
 
     let (template, is_long_running) = template.unwrap_or(("", false));
     let pods = value.pointer(template).filter(|_| !template.is_empty());
-    let list = |field: &str| {
-        pods.and_then(|pods| pods.get(field))
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-    };
+    let list = |field: &str| pod_list(pods, field);
 
     let configs = list("volumes")
         .filter_map(|volume| Some((volume.get("name")?.as_str()?, volume)))
@@ -190,17 +185,7 @@ pub(crate) fn parse(
         namespace: &id.namespace,
         is_long_running,
     };
-    let lists = [("initContainers", true), ("containers", false)].into_iter();
-    let mut containers: Vec<_> = lists
-        .flat_map(|(field, is_init)| list(field).map(move |text| (text, is_init)))
-        .map(|(text, is_init)| parse_container(text, is_init, &pod))
-        .collect();
-    if containers.is_empty() && is_known {
-        // The custom resource's operator creates the pods.
-        containers.push(ParsedContainer::default());
-    }
-    // Saves memory across thousands of workloads: most have one container, but a `Vec` allocates room for four.
-    containers.shrink_to_fit();
+    let containers = parse_containers(&pod, is_known);
 
     let singletons = singleton::detect(value, &id.kind);
     let is_read_write_once = is_claim && singleton::access_modes(value).eq(["ReadWriteOnce"]);
@@ -238,10 +223,7 @@ pub(crate) fn parse(
         concurrency: if is_long_running {
             concurrency::from_manifest(value, &id.kind)
         } else {
-            let parallelism = ["/spec/parallelism", "/spec/jobTemplate/spec/parallelism"]
-                .iter()
-                .find_map(|at| value.pointer(at)?.as_i64());
-            PodConcurrency::replicas(parallelism.unwrap_or(1))
+            job_concurrency(value)
         },
         claims: VolumeClaims {
             written: claims
@@ -256,6 +238,42 @@ pub(crate) fn parse(
         pod_labels: pod_labels.and_then(relation::labels).unwrap_or_default(),
         inferred_from: None,
     })
+}
+
+/// The number of pods that a Job or CronJob runs at once.
+fn job_concurrency(value: &Value) -> PodConcurrency {
+    let parallelism = ["/spec/parallelism", "/spec/jobTemplate/spec/parallelism"]
+        .iter()
+        .find_map(|at| value.pointer(at)?.as_i64());
+    PodConcurrency::replicas(parallelism.unwrap_or(1))
+}
+
+/// The items of a list in a pod spec. Empty if there is no spec or no such list.
+fn pod_list<'a>(pods: Option<&'a Value>, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+    pods.and_then(|pods| pods.get(field))
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+}
+
+/// Parses the init containers of a pod, followed by its other containers. `is_known` is true for a kind that the
+/// catalog lists.
+fn parse_containers(pod: &PodContext<'_>, is_known: bool) -> Vec<ParsedContainer> {
+    let lists = [("initContainers", true), ("containers", false)].into_iter();
+    let mut containers: Vec<_> = lists
+        .flat_map(|(field, is_init)| {
+            pod_list(Some(pod.spec), field).map(move |text| (text, is_init))
+        })
+        .map(|(text, is_init)| parse_container(text, is_init, pod))
+        .collect();
+    if containers.is_empty() && is_known {
+        // The custom resource's operator creates the pods.
+        containers.push(ParsedContainer::default());
+    }
+
+    // Saves memory across thousands of workloads: most have one container, but a `Vec` allocates room for four.
+    containers.shrink_to_fit();
+    containers
 }
 
 /// Returns a volume's ConfigMaps, each paired with the volume's name.

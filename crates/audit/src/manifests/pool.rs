@@ -6,7 +6,7 @@ use std::{
     num::NonZero,
     sync::{
         Arc, Mutex,
-        mpsc::{SyncSender, sync_channel},
+        mpsc::{Receiver, SyncSender, sync_channel},
     },
     thread,
 };
@@ -92,10 +92,11 @@ pub(super) fn collect(
     Ok(receiver.try_iter().flat_map(|(_, chunks)| chunks).collect())
 }
 
+/// Runs `produce` on one thread and `map` on one per core. Passes the results to `consume` in input order.
 pub(super) fn run<T: Send>(
     produce: impl FnOnce(&mut ChunkSender) -> Result<(), ManifestError> + Send,
     map: impl Fn(Chunk) -> T + Sync,
-    mut consume: impl FnMut(T),
+    consume: impl FnMut(T),
 ) -> Result<(), ManifestError> {
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let (batches, receiver) = sync_channel::<(u64, Vec<Chunk>)>(cores);
@@ -122,36 +123,11 @@ pub(super) fn run<T: Send>(
             let result_sender = result_sender.clone();
             let receiver = Arc::clone(&receiver);
             let map = &map;
-            workers.push(scope.spawn(move || {
-                loop {
-                    let batch = receiver
-                        .lock()
-                        .ok()
-                        .and_then(|receiver| receiver.recv().ok());
-                    let Some((number, chunks)) = batch else {
-                        return;
-                    };
-                    if result_sender
-                        .send((number, chunks.into_iter().map(map).collect()))
-                        .is_err()
-                    {
-                        return;
-                    }
-                }
-            }));
+            workers.push(scope.spawn(move || map_batches(&receiver, map, &result_sender)));
         }
 
         drop((result_sender, receiver));
-
-        let mut next = 0;
-        let mut out_of_order = BTreeMap::new();
-        for (number, batch) in results {
-            out_of_order.insert(number, batch);
-            while let Some(batch) = out_of_order.remove(&next) {
-                batch.into_iter().for_each(&mut consume);
-                next += 1;
-            }
-        }
+        consume_in_order(results, consume);
 
         let panics = workers
             .into_iter()
@@ -162,6 +138,43 @@ pub(super) fn run<T: Send>(
             _ => Err(ManifestError::Panicked),
         }
     })
+}
+
+/// Maps numbered batches of chunks until the input ends or the results are no longer received.
+fn map_batches<T>(
+    receiver: &Mutex<Receiver<(u64, Vec<Chunk>)>>,
+    map: &impl Fn(Chunk) -> T,
+    result_sender: &SyncSender<(u64, Vec<T>)>,
+) {
+    loop {
+        let batch = receiver
+            .lock()
+            .ok()
+            .and_then(|receiver| receiver.recv().ok());
+        let Some((number, chunks)) = batch else {
+            return;
+        };
+
+        if result_sender
+            .send((number, chunks.into_iter().map(map).collect()))
+            .is_err()
+        {
+            return;
+        }
+    }
+}
+
+/// Passes the results of numbered batches to `consume`, in the order of their numbers.
+fn consume_in_order<T>(results: Receiver<(u64, Vec<T>)>, mut consume: impl FnMut(T)) {
+    let mut next = 0;
+    let mut out_of_order = BTreeMap::new();
+    for (number, batch) in results {
+        out_of_order.insert(number, batch);
+        while let Some(batch) = out_of_order.remove(&next) {
+            batch.into_iter().for_each(&mut consume);
+            next += 1;
+        }
+    }
 }
 
 #[cfg(test)]

@@ -128,78 +128,24 @@ fn walk_paths(
     };
 
     for path in paths {
-        let before = walk.sender.sent();
-        if path == "-" {
-            split(io::stdin().lock(), &"-".into(), EXPLICIT, walk.sender)?;
-            walk.sender
-                .require_chunks_since(before, ManifestError::EmptyStdin)?;
-            continue;
-        }
-
-        let path = Path::new(path);
-        let is_directory = fs::metadata(path)
-            .map_err(|error| failed(path, error))?
-            .is_dir();
-        if is_directory {
-            walk.empty.insert(path);
-            let ignore_files =
-                IgnoreFiles::above(&path.canonicalize().map_err(|error| failed(path, error))?);
-            let root = Directory {
-                root: path,
-                path: path.to_owned(),
-                ignore_files,
-                foreign: None,
-                origin: FileOrigin::default(),
-            };
-            if !walk.read_directory(root)? {
-                walk.empty.remove(path);
-            }
-        } else if path.file_name().is_some_and(|name| {
-            (selection.other_files)(&selected_as(path, Path::new(name)), EXPLICIT)
-        }) {
-            walk.send(path, ChunkContent::OtherFile(path.to_owned()), EXPLICIT);
-        } else {
-            read_file(path, EXPLICIT, walk.sender)?;
-            walk.sender.require_chunks_since(
-                before,
-                ManifestError::EmptyFile(path.display().to_string()),
-            )?;
-        }
+        walk.read_named_path(path)?;
     }
-
-    // Follow symlinks late, so that an exclusion under a link's path does not hide files in its target
-    // directory. Hidden directories come last, so that one that is also named or linked is not hidden.
-    while let Some(directory) = walk.links.pop_front().or_else(|| walk.hidden.pop_front()) {
-        let (root, path, origin) = (directory.root, directory.path.clone(), directory.origin);
-        let points_outside = || {
-            Some(
-                !path
-                    .canonicalize()
-                    .ok()?
-                    .starts_with(root.canonicalize().ok()?),
-            )
-        };
-
-        match walk.read_directory(directory) {
-            // A root is not empty if it links to an outside directory that was already read through another
-            // path.
-            Ok(false) if points_outside() == Some(true) => drop(walk.empty.remove(root)),
-            Ok(_) => {}
-            Err(error) if origin.is_hidden => {
-                walk.send(
-                    &path,
-                    ChunkContent::SkippedDirectory(error.to_string()),
-                    origin,
-                );
-            }
-            Err(error) => return Err(error),
-        }
-    }
+    walk.read_deferred_directories()?;
 
     match walk.empty.first() {
         Some(path) => Err(ManifestError::EmptyDirectory(path.display().to_string())),
         None => Ok(()),
     }
+}
+
+/// Whether a path resolves to a place outside `root`. `None` if either cannot be resolved.
+fn points_outside(path: &Path, root: &Path) -> Option<bool> {
+    Some(
+        !path
+            .canonicalize()
+            .ok()?
+            .starts_with(root.canonicalize().ok()?),
+    )
 }
 
 const EXPLICIT: FileOrigin = FileOrigin {
@@ -264,6 +210,10 @@ fn read_file(
     Ok(())
 }
 
+fn has_entry(entries: &[fs::DirEntry], name: &str) -> bool {
+    entries.iter().any(|entry| entry.file_name() == name)
+}
+
 /// A directory to read, with the state that it inherits.
 struct Directory<'a> {
     /// The directory that the user named.
@@ -303,6 +253,79 @@ impl<'a> Walk<'a> {
         });
     }
 
+    /// Reads a path that the user named: standard input, a directory or a file.
+    fn read_named_path(&mut self, path: &'a str) -> Result<(), ManifestError> {
+        let before = self.sender.sent();
+        if path == "-" {
+            split(io::stdin().lock(), &"-".into(), EXPLICIT, self.sender)?;
+            self.sender
+                .require_chunks_since(before, ManifestError::EmptyStdin)?;
+            return Ok(());
+        }
+
+        let path = Path::new(path);
+        let is_directory = fs::metadata(path)
+            .map_err(|error| failed(path, error))?
+            .is_dir();
+        if is_directory {
+            self.empty.insert(path);
+            let ignore_files =
+                IgnoreFiles::above(&path.canonicalize().map_err(|error| failed(path, error))?);
+            let root = Directory {
+                root: path,
+                path: path.to_owned(),
+                ignore_files,
+                foreign: None,
+                origin: FileOrigin::default(),
+            };
+            if !self.read_directory(root)? {
+                self.empty.remove(path);
+            }
+        } else if path.file_name().is_some_and(|name| {
+            (self.selection.other_files)(&selected_as(path, Path::new(name)), EXPLICIT)
+        }) {
+            self.send(path, ChunkContent::OtherFile(path.to_owned()), EXPLICIT);
+        } else {
+            read_file(path, EXPLICIT, self.sender)?;
+            self.sender.require_chunks_since(
+                before,
+                ManifestError::EmptyFile(path.display().to_string()),
+            )?;
+        }
+
+        Ok(())
+    }
+
+    /// Reads the linked directories, and then the hidden ones.
+    fn read_deferred_directories(&mut self) -> Result<(), ManifestError> {
+        // Follow symlinks late, so that an exclusion under a link's path does not hide files in its target
+        // directory. Hidden directories come last, so that one that is also named or linked is not hidden.
+        while let Some(directory) = self.links.pop_front().or_else(|| self.hidden.pop_front()) {
+            let root = directory.root;
+            let path = directory.path.clone();
+            let origin = directory.origin;
+
+            match self.read_directory(directory) {
+                // A root is not empty if it links to an outside directory that was already read through another
+                // path.
+                Ok(false) if points_outside(&path, root) == Some(true) => {
+                    self.empty.remove(root);
+                }
+                Ok(_) => {}
+                Err(error) if origin.is_hidden => {
+                    self.send(
+                        &path,
+                        ChunkContent::SkippedDirectory(error.to_string()),
+                        origin,
+                    );
+                }
+                Err(error) => return Err(error),
+            }
+        }
+
+        Ok(())
+    }
+
     /// Reads a directory recursively in name order. Returns `false` if it was already visited.
     fn read_directory(&mut self, directory: Directory<'a>) -> Result<bool, ManifestError> {
         let Directory {
@@ -327,8 +350,7 @@ impl<'a> Walk<'a> {
         entries.sort_by_cached_key(fs::DirEntry::file_name);
         ignore_files.push(&canonical, ".gitignore");
 
-        let has = |name: &str| entries.iter().any(|entry| entry.file_name() == name);
-        let is_chart = has("Chart.yaml");
+        let is_chart = has_entry(&entries, "Chart.yaml");
         if is_chart && !exclude.matches(&path.join("Chart.yaml")) {
             self.send(
                 &path.join("Chart.yaml"),
@@ -336,18 +358,7 @@ impl<'a> Walk<'a> {
                 origin,
             );
         }
-
-        if let Some(file) = KUSTOMIZATION_FILES
-            .into_iter()
-            .find(|name| has(name))
-            .map(|name| path.join(name))
-            && file.is_file()
-        {
-            self.patches.extend(patches_of(&path, &file));
-            if !exclude.matches(&file) {
-                self.send(&file, ChunkContent::Kustomization(file.clone()), origin);
-            }
-        }
+        self.find_kustomization(&path, &entries, origin);
 
         for entry in entries {
             let child = entry.path();
@@ -388,30 +399,60 @@ impl<'a> Walk<'a> {
                         .is_ok_and(|child| self.patches.contains(&child));
                 read_file(&child, FileOrigin { is_patch, ..origin }, self.sender)?;
             } else if kind.is_file() {
-                let below = child.strip_prefix(root).unwrap_or(&child);
-                let may_be_script = foreign.is_none()
-                    && !(self.selection.other_files)(Path::new(&file_name), origin);
-                let name = if may_be_script && is_script(&child) {
-                    below.with_extension("sh")
-                } else {
-                    below.to_owned()
-                };
-                if (self.selection.other_files)(&name, origin) && is_own() {
-                    self.empty.remove(root);
-                    self.send(&child, ChunkContent::OtherFile(child.clone()), origin);
-                } else if name
-                    .file_name()
-                    .is_some_and(|name| (self.selection.other_files)(Path::new(name), origin))
-                {
-                    if foreign.is_none() {
-                        self.send(&child, ChunkContent::SkippedFile(name.clone()), origin);
-                    }
-                    self.report_skipped(root, &root.join(name), foreign.as_deref(), origin);
-                }
+                self.select_other_file(&child, root, foreign.as_deref(), origin, is_own);
             }
         }
 
         Ok(true)
+    }
+
+    /// Reports a directory's kustomization file, if it has one, and records the patches that it names.
+    fn find_kustomization(&mut self, path: &Path, entries: &[fs::DirEntry], origin: FileOrigin) {
+        if let Some(file) = KUSTOMIZATION_FILES
+            .into_iter()
+            .find(|name| has_entry(entries, name))
+            .map(|name| path.join(name))
+            && file.is_file()
+        {
+            self.patches.extend(patches_of(path, &file));
+            if !self.selection.exclude.matches(&file) {
+                self.send(&file, ChunkContent::Kustomization(file.clone()), origin);
+            }
+        }
+    }
+
+    /// Sends a file that is not a manifest if the selection includes it. Reports it as skipped if only its place
+    /// excludes it. `is_own` tells whether it is neither a symbolic link nor ignored by Git.
+    fn select_other_file(
+        &mut self,
+        file: &Path,
+        root: &Path,
+        foreign: Option<&Path>,
+        origin: FileOrigin,
+        is_own: impl Fn() -> bool,
+    ) {
+        let below = file.strip_prefix(root).unwrap_or(file);
+        let file_name = file.file_name().unwrap_or_default();
+        let may_be_script =
+            foreign.is_none() && !(self.selection.other_files)(Path::new(file_name), origin);
+        let name = if may_be_script && is_script(file) {
+            below.with_extension("sh")
+        } else {
+            below.to_owned()
+        };
+
+        if (self.selection.other_files)(&name, origin) && is_own() {
+            self.empty.remove(root);
+            self.send(file, ChunkContent::OtherFile(file.to_owned()), origin);
+        } else if name
+            .file_name()
+            .is_some_and(|name| (self.selection.other_files)(Path::new(name), origin))
+        {
+            if foreign.is_none() {
+                self.send(file, ChunkContent::SkippedFile(name.clone()), origin);
+            }
+            self.report_skipped(root, &root.join(name), foreign, origin);
+        }
     }
 
     /// Reports, once, the directory because of which a file was not selected.

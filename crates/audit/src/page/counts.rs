@@ -40,7 +40,7 @@ fn tile(protection: Protection, verdicts: &BTreeMap<Verdict, usize>, mode: PageM
         ..Filter::default()
     }
     .to_query();
-    // A file's script filters without loading the page again.
+    // In a self-contained file, the script reads the filter from the fragment, without reloading the page.
     let separator = if mode == PageMode::File { "#" } else { "?" };
 
     html! {

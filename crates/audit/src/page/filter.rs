@@ -91,28 +91,7 @@ impl Filter {
             && self
                 .verdict
                 .is_none_or(|verdict| lock.judged.verdict == verdict)
-            && self.matches_text(|| {
-                let owner = lock
-                    .ownership
-                    .iter()
-                    .filter_map(|ownership| ownership.owner.as_ref()?.holder.as_deref());
-                let boundaries = lock.boundaries.iter().map(|boundary| &*boundary.name);
-                // Use the displayed format, which the script searches in a self-contained file.
-                let name = format!("{}/{}", lock.id.namespace, lock.id.name);
-                let fields = [&*name, lock.judged.reason, &*lock.judged.message];
-                fields
-                    .into_iter()
-                    .chain(lock.purpose.as_deref())
-                    .chain(
-                        view.problems
-                            .iter()
-                            .flat_map(|problem| [&*problem.reason, &*problem.message]),
-                    )
-                    .chain(owner)
-                    .chain(boundaries)
-                    .collect::<Vec<_>>()
-                    .join("\n")
-            })
+            && self.matches_text(|| searchable_text(view))
     }
 
     /// Whether a separately listed finding matches the filter.
@@ -125,6 +104,32 @@ impl Filter {
     fn matches_text(&self, text: impl FnOnce() -> String) -> bool {
         self.text.is_empty() || text().to_lowercase().contains(&self.text.to_lowercase())
     }
+}
+
+/// All text of a lock that the search covers, one field on each line.
+fn searchable_text(view: &LockView<'_>) -> String {
+    let lock = view.lock;
+    let owner = lock
+        .ownership
+        .iter()
+        .filter_map(|ownership| ownership.owner.as_ref()?.holder.as_deref());
+    let boundaries = lock.boundaries.iter().map(|boundary| &*boundary.name);
+    // Use the displayed format, which the script searches in a self-contained file.
+    let name = format!("{}/{}", lock.id.namespace, lock.id.name);
+    let fields = [&*name, lock.judged.reason, &*lock.judged.message];
+
+    fields
+        .into_iter()
+        .chain(lock.purpose.as_deref())
+        .chain(
+            view.problems
+                .iter()
+                .flat_map(|problem| [&*problem.reason, &*problem.message]),
+        )
+        .chain(owner)
+        .chain(boundaries)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[cfg(test)]

@@ -14,7 +14,8 @@ use super::{
 /// Renders all terms in one line, with a mark for each refusal, and the totals.
 pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal]) -> Markup {
     let lanes = timeline.map_or(&[][..], |timeline| timeline.lanes.as_slice());
-    // A term keeps the count of the one that follows it. Where it does, a boundary's report would repeat it.
+    // A term can store the number of writes refused during the next term. If it does, skip the boundary's
+    // own report for that epoch, which would count them twice.
     let is_kept = |refusal: &Refusal| {
         lanes
             .windows(2)

@@ -28,7 +28,8 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
         .first()
         .is_some_and(|problem| problem.fix.is_some());
 
-    // An addition becomes a patch only together with the object's present fields.
+    // A fix lists only the fields to add. Building a patch from them needs the current object, so a
+    // command does it.
     let mut fixes = problems.iter().filter_map(|problem| problem.fix.as_ref());
     let needs_patch = fixes
         .any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());

@@ -111,7 +111,8 @@ pub(super) fn render(refusals: &[Entry<'_>], now: Timestamp) -> Markup {
 }
 
 fn item(refusal: &Entry<'_>, now: Timestamp) -> Markup {
-    // A refused former owner is the product at work. A client without a claim is locked out.
+    // Refusing a former owner is intended. Refusing a client without a claim is highlighted, because that
+    // client cannot write at all.
     let lacks_claim = refusal.cause == RefusalCause::NoClaim;
 
     html! {

@@ -3,7 +3,7 @@
 //!
 //! Start with [`Timeline::new`].
 
-use fencedlock_core::api::OwnerTerm;
+use fencedlock_core::api::{Fence, OwnerTerm};
 use k8s_openapi::jiff::Timestamp;
 
 use super::refusals::Refusal;
@@ -108,6 +108,127 @@ impl Axis {
     }
 }
 
+/// The recorded events that a timeline shows.
+struct Events<'a, 'b> {
+    /// The terms, oldest first.
+    terms: Vec<&'a OwnerTerm>,
+    /// The term that has not ended, if the lock has an owner.
+    current: Option<&'a OwnerTerm>,
+    boundaries: &'b [EvaluatedBoundary],
+    refusals: &'b [Refusal],
+    /// The start of the earliest term.
+    from: Timestamp,
+    now: Timestamp,
+}
+
+impl<'a> Events<'a, '_> {
+    fn is_current(&self, term: &OwnerTerm) -> bool {
+        self.current
+            .is_some_and(|current| current.epoch == term.epoch)
+    }
+
+    /// The end of a term, or now for the current term. `None` if the end was not observed.
+    fn until(&self, term: &OwnerTerm) -> Option<Timestamp> {
+        term.ended
+            .as_ref()
+            .map(|ended| ended.0)
+            .or_else(|| self.is_current(term).then_some(self.now))
+    }
+
+    /// The fences that the boundaries report.
+    fn fences(&self) -> impl Iterator<Item = &Fence> {
+        self.boundaries
+            .iter()
+            .filter_map(|boundary| boundary.seen.as_ref()?.fence.as_ref())
+    }
+
+    /// The times of the refusals whose epoch has a recorded term.
+    fn refusal_times(&self) -> impl Iterator<Item = Timestamp> {
+        self.refusals
+            .iter()
+            .filter(|refused| self.terms.iter().any(|term| term.epoch == refused.epoch))
+            .map(|refused| refused.at)
+    }
+
+    /// Builds the axis from the times of all events.
+    fn axis(&self) -> Axis {
+        let term_times = self
+            .terms
+            .iter()
+            .flat_map(|term| {
+                [
+                    Some(term.began.0),
+                    term.active.as_ref().map(|active| active.0),
+                    self.until(term),
+                ]
+            })
+            .flatten();
+        let fence_times = self
+            .fences()
+            .filter(|fence| self.terms.iter().any(|term| term.epoch == fence.epoch))
+            .filter_map(|fence| Some(fence.activated_at.as_ref()?.0));
+
+        // Omit events that precede the first recorded term.
+        let times = term_times.chain(fence_times).chain(self.refusal_times());
+        Axis::new(times.filter(|time| *time >= self.from).collect())
+    }
+
+    /// Lays out the term at `index`.
+    fn lane(&self, index: usize, axis: &Axis) -> Lane<'a> {
+        let term = self.terms[index];
+        let began = term.began.0;
+        let until = self.until(term);
+        let active = term.active.as_ref().map(|active| active.0);
+        let admitted = self
+            .fences()
+            .filter(|fence| fence.epoch == term.epoch)
+            .filter_map(|fence| fence.activated_at.as_ref());
+
+        Lane {
+            term,
+            until,
+            is_current: self.is_current(term),
+            taken_over: self.terms.get(index + 1).map(|next| axis.at(next.began.0)),
+            waited: active.or(until).and_then(|to| axis.span(began, to)),
+            worked: active.zip(until).and_then(|(from, to)| axis.span(from, to)),
+            admitted: admitted
+                .filter(|at| at.0 >= self.from)
+                .map(|at| axis.at(at.0))
+                .collect(),
+            refused: self.refused_after(index, axis),
+        }
+    }
+
+    /// The writes that were refused during the term after the one at `index`.
+    fn refused_after(&self, index: usize, axis: &Axis) -> Option<RefusalsInTerm> {
+        let next = self.terms.get(index + 1)?;
+        let within = Span {
+            from: axis.at(next.began.0),
+            to: self.until(next).map_or(100.0, |until| axis.at(until)),
+        };
+
+        if let Some(count) = self.terms[index].refused {
+            return Some(RefusalsInTerm {
+                count,
+                within,
+                last: None,
+            });
+        }
+
+        let during_next_term = || {
+            self.refusals
+                .iter()
+                .filter(|refused| refused.epoch == next.epoch)
+        };
+        let last = during_next_term().map(|refused| refused.at).max()?;
+        Some(RefusalsInTerm {
+            count: during_next_term().map(|refused| refused.count).sum(),
+            within,
+            last: Some(axis.at(last)),
+        })
+    }
+}
+
 impl<'a> Timeline<'a> {
     /// Lays out a lock's ownership history. Returns `None` if no term is recorded.
     pub(super) fn new(
@@ -118,112 +239,28 @@ impl<'a> Timeline<'a> {
     ) -> Option<Self> {
         let terms: Vec<_> = ownership.terms.iter().rev().collect();
         let from = terms.iter().map(|term| term.began.0).min()?;
-
-        let current_epoch = ownership
+        let current = ownership
             .owner
             .as_ref()
             .and_then(|_| terms.last())
             .filter(|last| last.ended.is_none())
-            .map(|last| last.epoch);
-
-        let until = |term: &OwnerTerm| {
-            term.ended
-                .as_ref()
-                .map(|ended| ended.0)
-                .or_else(|| (current_epoch == Some(term.epoch)).then_some(now))
+            .copied();
+        let events = Events {
+            terms,
+            current,
+            boundaries,
+            refusals,
+            from,
+            now,
         };
 
-        let fences = || {
-            boundaries
-                .iter()
-                .filter_map(|boundary| boundary.seen.as_ref()?.fence.as_ref())
-        };
-        let is_known = |epoch| terms.iter().any(|term| term.epoch == epoch);
-
-        let term_times = terms
-            .iter()
-            .flat_map(|term| {
-                [
-                    Some(term.began.0),
-                    term.active.as_ref().map(|active| active.0),
-                    until(term),
-                ]
-            })
-            .flatten();
-
-        let fence_times = fences()
-            .filter(|fence| is_known(fence.epoch))
-            .filter_map(|fence| Some(fence.activated_at.as_ref()?.0));
-        let refusal_times = || {
-            refusals
-                .iter()
-                .filter(|refused| is_known(refused.epoch))
-                .map(|refused| refused.at)
-        };
-
-        // Omit events that precede the first recorded term.
-        let axis = Axis::new(
-            term_times
-                .chain(fence_times)
-                .chain(refusal_times())
-                .filter(|time| *time >= from)
-                .collect(),
-        );
-
-        let refused_after = |index: usize| {
-            let next = terms.get(index + 1)?;
-            let within = Span {
-                from: axis.at(next.began.0),
-                to: until(next).map_or(100.0, |until| axis.at(until)),
-            };
-
-            if let Some(count) = terms[index].refused {
-                return Some(RefusalsInTerm {
-                    count,
-                    within,
-                    last: None,
-                });
-            }
-
-            let during_next_term = || {
-                refusals
-                    .iter()
-                    .filter(|refused| refused.epoch == next.epoch)
-            };
-            let last = during_next_term().map(|refused| refused.at).max()?;
-            Some(RefusalsInTerm {
-                count: during_next_term().map(|refused| refused.count).sum(),
-                within,
-                last: Some(axis.at(last)),
-            })
-        };
-
-        let lane = |(index, term): (usize, &&'a OwnerTerm)| {
-            let began = term.began.0;
-            let until = until(term);
-            let active = term.active.as_ref().map(|active| active.0);
-            let admitted = fences()
-                .filter(|fence| fence.epoch == term.epoch)
-                .filter_map(|fence| fence.activated_at.as_ref());
-
-            Lane {
-                term,
-                until,
-                is_current: current_epoch == Some(term.epoch),
-                taken_over: terms.get(index + 1).map(|next| axis.at(next.began.0)),
-                waited: active.or(until).and_then(|to| axis.span(began, to)),
-                worked: active.zip(until).and_then(|(from, to)| axis.span(from, to)),
-                admitted: admitted
-                    .filter(|at| at.0 >= from)
-                    .map(|at| axis.at(at.0))
-                    .collect(),
-                refused: refused_after(index),
-            }
-        };
-
-        let lanes = terms.iter().enumerate().map(lane).collect();
+        let axis = events.axis();
+        let lanes = (0..events.terms.len())
+            .map(|index| events.lane(index, &axis))
+            .collect();
         let to = axis.0.last().map_or(from, |(last, _)| *last);
-        let refusals = refusal_times()
+        let refusals = events
+            .refusal_times()
             .filter(|at| *at >= from)
             .map(|at| axis.at(at))
             .collect();

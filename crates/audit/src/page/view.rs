@@ -127,7 +127,7 @@ fn problems(
     let verdict = &lock.judged;
     let mut problems = coverages.problems(&lock.id).to_vec();
     if problems.is_empty() {
-        // An earlier operator records only conditions.
+        // An operator of an older version records no problems, only conditions.
         let warnings = coverages.warnings(&lock.id).iter();
         problems
             .extend(warnings.map(|condition| Problem::new(&condition.reason, &condition.message)));

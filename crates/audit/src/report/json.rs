@@ -393,26 +393,26 @@ pub(crate) fn render(
             .collect(),
         read: survey.read,
         notes: result.unread.iter().map(String::as_str).collect(),
-        unread: unread
-            .iter()
-            .map(
-                |Unread {
-                     kind,
-                     place,
-                     reason,
-                 }| UnreadInput {
-                    kind: *kind,
-                    at: At {
-                        file: &place.file,
-                        line: place.line,
-                    },
-                    reason,
-                },
-            )
-            .collect(),
+        unread: unread.iter().map(unread_input).collect(),
     };
 
     serde_json::to_string_pretty(&report)
+}
+
+fn unread_input(unread: &Unread) -> UnreadInput<'_> {
+    let Unread {
+        kind,
+        place,
+        reason,
+    } = unread;
+    UnreadInput {
+        kind: *kind,
+        at: At {
+            file: &place.file,
+            line: place.line,
+        },
+        reason,
+    }
 }
 
 /// The JSON Schema of the report.

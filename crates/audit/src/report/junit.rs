@@ -40,27 +40,15 @@ pub(crate) fn render(result: &Assessment) -> std::io::Result<String> {
 
 fn test_case(object: String, findings: &[&LocatedFinding]) -> TestCase {
     // JUnit has no severities, so informational findings are printed without failing the case.
-    let (failing, informational): (Vec<_>, Vec<_>) = findings
+    let (failing, informational): (Vec<&LocatedFinding>, Vec<&LocatedFinding>) = findings
         .iter()
         .partition(|found| found.finding.severity > Severity::Info);
-
-    let describe = |found: &&&LocatedFinding| {
-        let place = if found.place.line == 0 {
-            String::new()
-        } else {
-            format!(" at {}:{}", found.place.file, found.place.line)
-        };
-        format!(
-            "{}[{}]{place}\n{}",
-            found.finding.severity, found.finding.rule.id, found.finding.message
-        )
-    };
 
     let status = failing
         .first()
         .map_or_else(TestCaseStatus::success, |first| {
             let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-            let text: Vec<_> = failing.iter().map(describe).collect();
+            let text: Vec<_> = failing.iter().map(|found| describe(found)).collect();
             status
                 .set_type(first.finding.rule.id)
                 .set_message(first.finding.message.as_str())
@@ -74,11 +62,24 @@ fn test_case(object: String, findings: &[&LocatedFinding]) -> TestCase {
         case.set_system_out(
             informational
                 .iter()
-                .map(describe)
+                .map(|found| describe(found))
                 .collect::<Vec<_>>()
                 .join("\n\n"),
         );
     }
 
     case
+}
+
+/// The severity, rule and place of a finding, with its message on the next line.
+fn describe(found: &LocatedFinding) -> String {
+    let place = if found.place.line == 0 {
+        String::new()
+    } else {
+        format!(" at {}:{}", found.place.file, found.place.line)
+    };
+    format!(
+        "{}[{}]{place}\n{}",
+        found.finding.severity, found.finding.rule.id, found.finding.message
+    )
 }

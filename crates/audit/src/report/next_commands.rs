@@ -38,18 +38,7 @@ pub(super) fn choose(
         return list.into_iter().collect();
     };
 
-    let about = |found: &LocatedFinding| {
-        let reason = result
-            .locks
-            .iter()
-            .find(|lock| lock.id == found.object)
-            .map(|lock| lock.judged.reason);
-        (
-            next_step::command(found, reason),
-            "see how to fix the most severe finding",
-        )
-    };
-
+    let about = |found: &LocatedFinding| fix_command(result, found);
     let problem = unexcused(result)
         .find(|found| !is_undeclared(found.finding.rule) && !unread::is_summarized(found));
     let is_error = |found: &&LocatedFinding| found.finding.severity == Severity::Error;
@@ -99,18 +88,39 @@ pub(super) fn choose(
         )),
     ];
 
+    // The drill is listed in addition to the usual number of commands.
+    let limit = MAX_COMMANDS + usize::from(may_expire);
+    let mut commands = first_distinct(candidates.into_iter().flatten(), limit);
+    add_gate(&mut commands, &write_baseline, audit);
+
+    commands
+}
+
+/// The command that shows how to fix a finding, with its purpose.
+fn fix_command(result: &Assessment, found: &LocatedFinding) -> (String, &'static str) {
+    let reason = result
+        .locks
+        .iter()
+        .find(|lock| lock.id == found.object)
+        .map(|lock| lock.judged.reason);
+
+    (
+        next_step::command(found, reason),
+        "see how to fix the most severe finding",
+    )
+}
+
+/// The first `limit` candidates with different commands.
+fn first_distinct(
+    candidates: impl Iterator<Item = (String, &'static str)>,
+    limit: usize,
+) -> Vec<(String, &'static str)> {
     let mut commands: Vec<(String, _)> = Vec::new();
-    for candidate in candidates.into_iter().flatten() {
-        // The drill takes no other command's place.
-        if commands.len() < MAX_COMMANDS + usize::from(may_expire)
-            && commands.iter().all(|(command, _)| *command != candidate.0)
-        {
+    for candidate in candidates {
+        if commands.len() < limit && commands.iter().all(|(command, _)| *command != candidate.0) {
             commands.push(candidate);
         }
     }
-
-    add_gate(&mut commands, &write_baseline, audit);
-
     commands
 }
 

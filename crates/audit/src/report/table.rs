@@ -23,7 +23,11 @@ use super::{
     unread,
 };
 use crate::{
-    assess::{coverage::Coverages, survey::Survey, verdicts::Assessment},
+    assess::{
+        coverage::Coverages,
+        survey::{Survey, Unread},
+        verdicts::{Assessment, EvaluatedLock},
+    },
     inventory::is_undeclared,
 };
 
@@ -228,12 +232,24 @@ impl TextReport<'_> {
             .filter(|found| !is_fault(found) && !unread::is_summarized(found) && !is_listed(found));
         self.findings(out, others, extent, &mut gap)?;
 
+        self.closing_lines(out, &unread, gap)
+    }
+
+    /// Writes the end of the report: the notes, the counts and the next commands.
+    fn closing_lines(&self, out: &mut impl Write, unread: &[Unread], gap: &str) -> io::Result<()> {
+        let Self {
+            result,
+            survey,
+            terminal,
+            ..
+        } = *self;
+
         for note in &result.unread {
             let head = terminal.paint(style(Severity::Warning), "note:");
             writeln!(out, "\n{head} {}", printable(note))?;
         }
 
-        let input = unread::summary(survey, &unread, terminal.list_unread);
+        let input = unread::summary(survey, unread, terminal.list_unread);
         writeln!(
             out,
             "{gap}{input}{}",
@@ -242,7 +258,7 @@ impl TextReport<'_> {
 
         let omitted = Omitted {
             sites: !terminal.verbose,
-            unread: !terminal.list_unread && unread::is_abridged(&unread),
+            unread: !terminal.list_unread && unread::is_abridged(unread),
         };
         let commands = next_commands::choose(result, &self.undeclared, terminal.command, omitted);
         if !commands.is_empty() {
@@ -393,21 +409,6 @@ fn advice(
 }
 
 fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) -> String {
-    let row = |lock: &crate::assess::verdicts::EvaluatedLock| {
-        let (good, all) = lock.judged.summary;
-        let mut row = vec![
-            lock.id.namespace.to_string(),
-            lock.id.name.to_string(),
-            lock.class
-                .map_or_else(|| "?".to_owned(), |class| format!("{class:?}")),
-            format!("{:?}", lock.judged.verdict),
-            lock.judged.reason.to_owned(),
-            format!("{good}/{all}"),
-        ];
-        row.extend(coverages.fencing(&lock.id).map(Fencing::column));
-        row
-    };
-
     // List locks with problems first.
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| {
@@ -416,7 +417,10 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
             Verdict::NotRequired | Verdict::RiskAccepted | Verdict::Enforced
         )
     });
-    let rows: Vec<_> = locks.into_iter().map(row).collect();
+    let rows: Vec<_> = locks
+        .into_iter()
+        .map(|lock| verdict_row(lock, coverages))
+        .collect();
 
     // Only a cluster audit has the last column.
     let headings = [
@@ -429,6 +433,22 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
         Column::required("FENCED"),
     ];
     columns::render(&headings[..rows.first().map_or(0, Vec::len)], &rows, width)
+}
+
+/// The cells of a declared lock in the table of verdicts.
+fn verdict_row(lock: &EvaluatedLock, coverages: &Coverages) -> Vec<String> {
+    let (good, all) = lock.judged.summary;
+    let mut row = vec![
+        lock.id.namespace.to_string(),
+        lock.id.name.to_string(),
+        lock.class
+            .map_or_else(|| "?".to_owned(), |class| format!("{class:?}")),
+        format!("{:?}", lock.judged.verdict),
+        lock.judged.reason.to_owned(),
+        format!("{good}/{all}"),
+    ];
+    row.extend(coverages.fencing(&lock.id).map(Fencing::column));
+    row
 }
 
 fn finding(

@@ -195,23 +195,20 @@ fn rows(
     }: &Listed<'_>,
     verbose: bool,
 ) -> Vec<Vec<String>> {
-    let at = |place: &SourceLocation| {
-        if place.line == 0 {
-            String::new()
-        } else {
-            format!("{}:{}", place.file, place.line)
-        }
-    };
-
     let mut uses: Vec<_> = lock
         .sites
         .iter()
-        .map(|site| (site.function.clone().unwrap_or_default(), at(&site.place)))
+        .map(|site| {
+            (
+                site.function.clone().unwrap_or_default(),
+                file_and_line(&site.place),
+            )
+        })
         .collect();
     uses.extend(
         lock.detected
             .iter()
-            .map(|found| (found.object.to_string(), at(&found.place))),
+            .map(|found| (found.object.to_string(), file_and_line(&found.place))),
     );
     uses.dedup();
 
@@ -223,19 +220,6 @@ fn rows(
     let name = in_source.or_else(|| lock.name());
     let name = name.unwrap_or_else(|| if lock.store().is_some() { "?" } else { "-" }.to_owned());
 
-    let risk = match lock.expiry() {
-        _ if lock.has_fault() => "excludes nobody".to_owned(),
-        Some(expiry) => format!("expires {}", short(expiry)),
-        None => describe(lock.risk()).0.to_owned(),
-    };
-    let notes = lock
-        .transitions
-        .map(|count| plural(usize::try_from(count).unwrap_or(usize::MAX), "handover"));
-    let risk: Vec<_> = [Some(&*risk), excuse.or(notes.as_deref())]
-        .into_iter()
-        .flatten()
-        .collect();
-
     let answer: Vec<_> = [fenceable.answer()]
         .into_iter()
         .chain(fenceable.detail())
@@ -246,7 +230,7 @@ fn rows(
         "singleton".to_owned()
     };
 
-    let mut head = [name, kind, risk.join(", "), answer.join(": ")];
+    let mut head = [name, kind, risk_cell(lock, *excuse), answer.join(": ")];
     if !verbose {
         let workload = lock.detected.first().map(|found| found.object.to_string());
         let at = with_others(&uses[0].1, uses.len() - 1);
@@ -261,6 +245,33 @@ fn rows(
                 .collect()
         })
         .collect()
+}
+
+/// Formats a place as `file:line`. Empty if it has no line, as in a cluster.
+fn file_and_line(place: &SourceLocation) -> String {
+    if place.line == 0 {
+        String::new()
+    } else {
+        format!("{}:{}", place.file, place.line)
+    }
+}
+
+/// The text of the RISK column: the risk, followed by the lock's exemption or else its number of handovers.
+fn risk_cell(lock: &UndeclaredLock<'_>, excuse: Option<&str>) -> String {
+    let risk = match lock.expiry() {
+        _ if lock.has_fault() => "excludes nobody".to_owned(),
+        Some(expiry) => format!("expires {}", short(expiry)),
+        None => describe(lock.risk()).0.to_owned(),
+    };
+    let notes = lock
+        .transitions
+        .map(|count| plural(usize::try_from(count).unwrap_or(usize::MAX), "handover"));
+
+    let risk: Vec<_> = [Some(&*risk), excuse.or(notes.as_deref())]
+        .into_iter()
+        .flatten()
+        .collect();
+    risk.join(", ")
 }
 
 /// The line that replaces the rows of the harmless locks.

@@ -22,37 +22,7 @@ pub(super) fn is_abridged(unread: &[Unread]) -> bool {
 pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> String {
     let mut text = String::new();
     if survey.has_directories {
-        let ReadCounts {
-            manifest_files,
-            charts,
-            kustomizations,
-            source_files,
-            skipped_tests,
-        } = survey.read;
-
-        let others = [
-            (charts, UnreadKind::Chart),
-            (kustomizations, UnreadKind::Kustomization),
-            (source_files, UnreadKind::SourceFile),
-        ];
-        let others = others
-            .into_iter()
-            .filter(|(number, _)| *number > 0)
-            .map(|(number, kind)| count(number, kind));
-        let parts: Vec<_> = [plural(manifest_files, "manifest file")]
-            .into_iter()
-            .chain(others)
-            .collect();
-
-        // Writing to a String cannot fail.
-        let tests = (skipped_tests > 0)
-            .then(|| format!(". Skipped as tests: {}", plural(skipped_tests, "file")));
-        let _ = writeln!(
-            text,
-            "Read: {}{}",
-            parts.join(", "),
-            tests.unwrap_or_default()
-        );
+        write_read_counts(&mut text, survey);
     }
 
     if unread.is_empty() {
@@ -74,28 +44,70 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
     let _ = writeln!(text, "Not read: {}{hint}", counts.join(", "));
 
     for group in groups {
-        for Unread {
-            place,
-            reason,
-            kind,
-        } in if list_all { group } else { &group[..1] }
-        {
-            let line = if place.line > 1 {
-                format!(":{}", place.line)
-            } else {
-                String::new()
-            };
-            let is_folders = *kind == UnreadKind::Directory && !list_all;
-            let name = if is_folders {
-                folders(group, reason)
-            } else {
-                format!("{}{line}", place.file)
-            };
-            let _ = writeln!(text, "  {}", printable(&format!("{name}: {reason}")));
-        }
+        write_group(&mut text, group, list_all);
     }
 
     text
+}
+
+/// Writes the line that counts the input that was read.
+fn write_read_counts(text: &mut String, survey: &Survey) {
+    let ReadCounts {
+        manifest_files,
+        charts,
+        kustomizations,
+        source_files,
+        skipped_tests,
+    } = survey.read;
+
+    let others = [
+        (charts, UnreadKind::Chart),
+        (kustomizations, UnreadKind::Kustomization),
+        (source_files, UnreadKind::SourceFile),
+    ];
+    let others = others
+        .into_iter()
+        .filter(|(number, _)| *number > 0)
+        .map(|(number, kind)| count(number, kind));
+    let parts: Vec<_> = [plural(manifest_files, "manifest file")]
+        .into_iter()
+        .chain(others)
+        .collect();
+
+    let tests = (skipped_tests > 0)
+        .then(|| format!(". Skipped as tests: {}", plural(skipped_tests, "file")));
+    // Writing to a String cannot fail.
+    let _ = writeln!(
+        text,
+        "Read: {}{}",
+        parts.join(", "),
+        tests.unwrap_or_default()
+    );
+}
+
+/// Writes the unread input of one kind: its first item, or all of them with `list_all`.
+fn write_group(text: &mut String, group: &[Unread], list_all: bool) {
+    let listed = if list_all { group } else { &group[..1] };
+    for Unread {
+        place,
+        reason,
+        kind,
+    } in listed
+    {
+        let line = if place.line > 1 {
+            format!(":{}", place.line)
+        } else {
+            String::new()
+        };
+        let is_folders = *kind == UnreadKind::Directory && !list_all;
+        let name = if is_folders {
+            folders(group, reason)
+        } else {
+            format!("{}{line}", place.file)
+        };
+
+        let _ = writeln!(text, "  {}", printable(&format!("{name}: {reason}")));
+    }
 }
 
 /// Names several folders that were skipped for one reason, because the first is usually just tests.

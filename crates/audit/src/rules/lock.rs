@@ -73,21 +73,7 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
         );
         findings.push(rule::BOUNDARY_NOT_LISTED.finds(&extra.name, message));
     }
-
-    if let Some(value) = lock
-        .spec
-        .coordinator
-        .lease
-        .as_ref()
-        .and_then(|lease| keywords::per_run_value(&lease.name))
-    {
-        let message = format!(
-            "spec.coordinator.lease.name contains {value:?}, which appears to be specific to one run or \
-             version. Runs with different names never contend, so the lock provides no mutual exclusion. \
-             Name the Lease after what it protects"
-        );
-        findings.push(rule::PER_RUN_LEASE_NAME.finds("", message));
-    }
+    findings.extend(per_run_lease_name(lock));
 
     let external = lock.spec.coordinator.external.as_ref();
     if external.is_some_and(|external| external.system.to_lowercase().contains("advisory")) {
@@ -103,6 +89,19 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
 
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     findings
+}
+
+/// Reports a Lease whose name appears to change with each run or version.
+fn per_run_lease_name(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
+    let lease = lock.spec.coordinator.lease.as_ref()?;
+    let value = keywords::per_run_value(&lease.name)?;
+
+    let message = format!(
+        "spec.coordinator.lease.name contains {value:?}, which appears to be specific to one run or \
+             version. Runs with different names never contend, so the lock provides no mutual exclusion. \
+             Name the Lease after what it protects"
+    );
+    Some(rule::PER_RUN_LEASE_NAME.finds("", message))
 }
 
 /// Converts a schema validation error of a FencedLock into a finding.

@@ -104,33 +104,6 @@ impl AuditConfig {
 
     /// Describes the first invalid field.
     fn problem(&self) -> Option<String> {
-        let namespace = |namespace: &Option<String>| {
-            let invalid = namespace
-                .as_ref()
-                .filter(|namespace| !is_dns_label(namespace))?;
-            Some(format!(
-                "namespace: {invalid:?} is not a namespace: use at most 63 of a-z, 0-9 and '-'"
-            ))
-        };
-
-        let chart = |ChartSettings {
-                         path,
-                         values,
-                         namespace: own,
-                     }: &ChartSettings| {
-            if path.join("Chart.yaml").is_file() {
-                let missing = values.iter().find(|file| !file.is_file());
-                missing
-                    .map(|file| format!("values: {} is not a file{RELATIVE}", file.display()))
-                    .or_else(|| namespace(own))
-            } else {
-                Some(format!(
-                    "path: {} has no Chart.yaml{RELATIVE}",
-                    path.display()
-                ))
-            }
-        };
-
         let unknown = self
             .severities
             .keys()
@@ -141,11 +114,9 @@ impl AuditConfig {
             )
         });
 
-        let charts = self
-            .charts
-            .iter()
-            .enumerate()
-            .filter_map(|(index, entry)| Some(format!("charts[{index}].{}", chart(entry)?)));
+        let charts = self.charts.iter().enumerate().filter_map(|(index, entry)| {
+            Some(format!("charts[{index}].{}", chart_problem(entry)?))
+        });
         let wrappers = self
             .wrappers
             .iter()
@@ -154,7 +125,7 @@ impl AuditConfig {
 
         unknown
             .into_iter()
-            .chain(namespace(&self.namespace))
+            .chain(namespace_problem(self.namespace.as_ref()))
             .chain(charts)
             .chain(wrappers)
             .next()
@@ -184,6 +155,35 @@ impl AuditConfig {
         let soon = self.expires_soon.map(ShortDuration::get);
         soon.and_then(|soon| SignedDuration::try_from(soon).ok())
             .unwrap_or(WARNING_PERIOD)
+    }
+}
+
+/// The error message for an invalid namespace.
+fn namespace_problem(namespace: Option<&String>) -> Option<String> {
+    let invalid = namespace.filter(|namespace| !is_dns_label(namespace))?;
+    Some(format!(
+        "namespace: {invalid:?} is not a namespace: use at most 63 of a-z, 0-9 and '-'"
+    ))
+}
+
+/// The error message for the first invalid field of an entry of `charts`.
+fn chart_problem(settings: &ChartSettings) -> Option<String> {
+    let ChartSettings {
+        path,
+        values,
+        namespace,
+    } = settings;
+
+    if path.join("Chart.yaml").is_file() {
+        let missing = values.iter().find(|file| !file.is_file());
+        missing
+            .map(|file| format!("values: {} is not a file{RELATIVE}", file.display()))
+            .or_else(|| namespace_problem(namespace.as_ref()))
+    } else {
+        Some(format!(
+            "path: {} has no Chart.yaml{RELATIVE}",
+            path.display()
+        ))
     }
 }
 

@@ -61,36 +61,7 @@ struct Gathered {
 /// Reads everything at the given paths.
 pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Survey), ScanError> {
     let namespace: Arc<str> = options.namespace.into();
-    let selection = Selection {
-        exclude: options.exclude,
-        other_files: if options.patterns.is_some() {
-            other_files::is_template_or_source
-        } else {
-            other_files::is_template
-        },
-        hidden_directories: true,
-    };
-
-    let process = |chunk: Chunk| {
-        let extracted = match &chunk.content {
-            ChunkContent::OtherFile(path) => other_files::read(&chunk, path, options.patterns),
-            ChunkContent::Document(text)
-                if other_files::is_own_dependency_file(Path::new(&*chunk.file)) =>
-            {
-                Extracted {
-                    dependencies: DependencyFile::read(&chunk.file, text, chunk.line),
-                    ..Extracted::from_chunk(&chunk, &namespace)
-                }
-            }
-            _ => Extracted::from_chunk(&chunk, &namespace),
-        };
-        (chunk.file, chunk.origin, extracted)
-    };
-
-    let mut gathered = Gathered::default();
-    manifests::read(paths, selection, process, |(name, origin, extracted)| {
-        gathered.add(name, origin, extracted);
-    })?;
+    let gathered = gather(paths, options, &namespace)?;
     let Gathered {
         files,
         manifest_files,
@@ -135,12 +106,10 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
 
     if let Some(patterns) = options.patterns {
         let locks = source::resolve(&scans, &dependencies, patterns);
-        (
-            survey.sites,
-            survey.internals,
-            survey.possible,
-            survey.clients,
-        ) = (locks.sites, locks.internals, locks.possible, locks.clients);
+        survey.sites = locks.sites;
+        survey.internals = locks.internals;
+        survey.possible = locks.possible;
+        survey.clients = locks.clients;
         survey.entry_findings = locks.unmatched_settings;
     }
     drop(scans);
@@ -148,6 +117,51 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     let ambiguous = SiteDeclaration::apply(&site_declarations, &mut survey.sites);
     survey.entry_findings.extend(ambiguous);
     Ok((assemble(files, rendered), survey))
+}
+
+/// Traverses the paths, and extracts the contents of each file as it is written.
+fn gather(
+    paths: &[String],
+    options: &ReadOptions<'_>,
+    namespace: &Arc<str>,
+) -> Result<Gathered, ScanError> {
+    let selection = Selection {
+        exclude: options.exclude,
+        other_files: if options.patterns.is_some() {
+            other_files::is_template_or_source
+        } else {
+            other_files::is_template
+        },
+        hidden_directories: true,
+    };
+
+    let process = |chunk: Chunk| {
+        let extracted = extract(&chunk, options.patterns, namespace);
+        (chunk.file, chunk.origin, extracted)
+    };
+
+    let mut gathered = Gathered::default();
+    manifests::read(paths, selection, process, |(name, origin, extracted)| {
+        gathered.add(name, origin, extracted);
+    })?;
+
+    Ok(gathered)
+}
+
+/// Extracts the contents of a chunk. A file that lists dependencies is also read as a manifest.
+fn extract(chunk: &Chunk, patterns: Option<&Patterns>, namespace: &Arc<str>) -> Extracted {
+    match &chunk.content {
+        ChunkContent::OtherFile(path) => other_files::read(chunk, path, patterns),
+        ChunkContent::Document(text)
+            if other_files::is_own_dependency_file(Path::new(&*chunk.file)) =>
+        {
+            Extracted {
+                dependencies: DependencyFile::read(&chunk.file, text, chunk.line),
+                ..Extracted::from_chunk(chunk, namespace)
+            }
+        }
+        _ => Extracted::from_chunk(chunk, namespace),
+    }
 }
 
 impl Gathered {

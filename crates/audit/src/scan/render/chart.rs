@@ -76,25 +76,12 @@ impl Chart {
 
     fn locate(&self, entry: &Value, repository: &Repository) -> Dependency {
         let name = entry["name"].as_str().unwrap_or_default();
-        let is_it = |path: PathBuf| {
-            let file = path.file_name().unwrap_or_default().to_string_lossy();
-            let version = file
-                .strip_prefix(name)
-                .and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".tgz"));
-            version.is_some_and(|version| {
-                version
-                    .trim_start_matches('v')
-                    .starts_with(|c: char| c.is_ascii_digit())
-            }) || repository
-                .read_mapping(&path.join("Chart.yaml"))
-                .is_ok_and(|chart| chart["name"] == name)
-        };
 
         if fs::read_dir(self.directory.join("charts"))
             .into_iter()
             .flatten()
             .flatten()
-            .any(|entry| is_it(entry.path()))
+            .any(|entry| is_chart_named(&entry.path(), name, repository))
         {
             return Dependency::Included;
         }
@@ -107,6 +94,22 @@ impl Chart {
             .filter(|path| repository.resolve(path).is_ok())
             .map_or(Dependency::Missing, Dependency::Local)
     }
+}
+
+/// Whether an entry of `charts/` is the chart with this name, as an archive or as a directory.
+fn is_chart_named(path: &Path, name: &str, repository: &Repository) -> bool {
+    let file = path.file_name().unwrap_or_default().to_string_lossy();
+    let version = file
+        .strip_prefix(name)
+        .and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".tgz"));
+
+    version.is_some_and(|version| {
+        version
+            .trim_start_matches('v')
+            .starts_with(|c: char| c.is_ascii_digit())
+    }) || repository
+        .read_mapping(&path.join("Chart.yaml"))
+        .is_ok_and(|chart| chart["name"] == name)
 }
 
 /// The copy of a chart.

@@ -209,8 +209,21 @@ fn template(
     }
 
     let output = run_without_failing_templates(helm, &arguments, &copy, extracted)?;
+    extract_output(&output, chart, &copy, namespace, context, extracted);
+    Ok(())
+}
+
+/// Extracts the objects from Helm's output, and attributes each to the template that its `# Source:` line names.
+fn extract_output(
+    output: &str,
+    chart: &Chart,
+    copy: &ChartCopy<'_>,
+    namespace: &Arc<str>,
+    context: &RenderContext<'_>,
+    extracted: &mut Extracted,
+) {
     let mut template = None;
-    for (_, document) in documents(&output) {
+    for (_, document) in documents(output) {
         if let Some(source) = document
             .lines()
             .next()
@@ -249,8 +262,6 @@ fn template(
             }
         }
     }
-
-    Ok(())
 }
 
 /// Runs Helm, and again without each template that fails. If that does not help, returns the first failure.

@@ -113,9 +113,10 @@ impl Walk<'_> {
         Some((path, canonical))
     }
 
+    /// Reads the kustomization in a directory and everything that it refers to. `outer` has the namespace and name
+    /// affixes that it inherits.
     fn read_directory(&mut self, directory: &Path, outer: &Resource) {
         let name = directory.display().to_string();
-
         let Some(file) = KUSTOMIZATION_FILES
             .into_iter()
             .find(|file| directory.join(file).exists())
@@ -156,22 +157,7 @@ impl Walk<'_> {
             suffix: format!("{}{}", own("nameSuffix"), outer.suffix),
         };
 
-        for reference in ["resources", "bases", "components"]
-            .into_iter()
-            .flat_map(|name| texts(&value, name))
-        {
-            match self.resolve(directory, reference) {
-                Some((path, canonical)) if canonical.is_dir() => {
-                    self.found.bases.push(canonical);
-                    self.read_directory(&path, &inherited);
-                }
-                Some((path, _)) => self.found.resources.push(Resource {
-                    path,
-                    ..inherited.clone()
-                }),
-                None => {}
-            }
-        }
+        self.read_resources(directory, &value, &inherited);
 
         for reference in ["generators", "transformers", "validators"]
             .into_iter()
@@ -197,6 +183,26 @@ impl Walk<'_> {
 
         self.check_files(directory, &value);
         self.ancestors.pop();
+    }
+
+    /// Records the manifests that a kustomization lists, and reads the directories that it lists.
+    fn read_resources(&mut self, directory: &Path, value: &Value, inherited: &Resource) {
+        for reference in ["resources", "bases", "components"]
+            .into_iter()
+            .flat_map(|name| texts(value, name))
+        {
+            match self.resolve(directory, reference) {
+                Some((path, canonical)) if canonical.is_dir() => {
+                    self.found.bases.push(canonical);
+                    self.read_directory(&path, inherited);
+                }
+                Some((path, _)) => self.found.resources.push(Resource {
+                    path,
+                    ..inherited.clone()
+                }),
+                None => {}
+            }
+        }
     }
 
     /// Checks the fields of a kustomization or of a built-in plugin that name a file.

@@ -95,6 +95,30 @@ pub(crate) fn render(
         extracted.add_object(value, place, namespace);
     }
 
+    add_chart_workloads(
+        kustomization,
+        destination,
+        namespace,
+        context,
+        &mut extracted,
+    );
+
+    Rendered {
+        name: directory_name(directory),
+        built,
+        extracted,
+        files: kustomization.files.clone(),
+    }
+}
+
+/// Adds the workloads of each entry of `helmCharts`. `namespace` applies if nothing else sets one.
+fn add_chart_workloads(
+    kustomization: &Kustomization,
+    destination: Option<&Destination>,
+    namespace: &str,
+    context: &RenderContext<'_>,
+    extracted: &mut Extracted,
+) {
     for (file, chart) in kustomization
         .charts
         .iter()
@@ -106,19 +130,13 @@ pub(crate) fn render(
         let own = forced
             .or_else(|| chart["namespace"].as_str())
             .or(file.namespace.as_deref());
+
         extracted.items.extend(inferred(
             &file.path,
             chart,
             own.unwrap_or(namespace),
             context,
         ));
-    }
-
-    Rendered {
-        name: directory_name(directory),
-        built,
-        extracted,
-        files: kustomization.files.clone(),
     }
 }
 
