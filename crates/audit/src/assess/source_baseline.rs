@@ -27,11 +27,7 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
     let index = LockIndex::new(&survey.sites);
     let by_call = locks_by_call(&entries, survey);
 
-    let tests = survey
-        .skipped
-        .iter()
-        .filter(|unread| unread.kind == UnreadKind::TestFile);
-    let tests: HashSet<_> = tests.map(|unread| &*unread.place.file).collect();
+    let tests = test_files(survey);
     // A legacy entry can name a test file, or a caller of a possible lock in any file. Neither is a site.
     let may_still_exist = |file: &str| {
         !survey.possible.is_empty()
@@ -86,6 +82,15 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
     }
 
     findings
+}
+
+/// The files that were skipped as tests.
+fn test_files(survey: &Survey) -> HashSet<&str> {
+    let tests = survey
+        .skipped
+        .iter()
+        .filter(|unread| unread.kind == UnreadKind::TestFile);
+    tests.map(|unread| &*unread.place.file).collect()
 }
 
 /// A copy of an entry that names the lock with the given identity.

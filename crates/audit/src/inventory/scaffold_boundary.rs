@@ -101,24 +101,12 @@ impl Controller<'_> {
         );
         yaml.extend(extra_fields.iter().map(|&line| line.to_owned()));
 
-        yaml.push("  serviceAccount:".to_owned());
-        yaml.push(format!("    name: {}", yaml_quoted(account)));
-        yaml.extend(rejoins.then(|| "    reacquire: Allow".to_owned()));
-        if controllers
-            .iter()
-            .any(|controller| controller.hosts_operator)
-        {
-            yaml.push(
-                "    refuse: FormerOwners # the operator may depend on this controller".to_owned(),
-            );
-        }
-
-        let mut exceptions = controllers
-            .iter()
-            .flat_map(|controller| controller.missing_exceptions(pod_namespace, account, &[]))
-            .peekable();
-        yaml.extend(exceptions.peek().map(|_| "    exceptions:".to_owned()));
-        yaml.extend(exceptions.map(|exception| format!("    - {exception}")));
+        yaml.extend(account_section(
+            &controllers,
+            pod_namespace,
+            account,
+            rejoins,
+        ));
 
         if let Some(boundary) = &external {
             yaml.extend(boundary_head(
@@ -139,6 +127,37 @@ impl Controller<'_> {
                 .collect(),
         }
     }
+}
+
+/// The lines of `spec.serviceAccount`. `rejoins` is true if a controller rejoins its election without restarting.
+fn account_section(
+    controllers: &[&KnownController],
+    pod_namespace: &str,
+    account: &str,
+    rejoins: bool,
+) -> Vec<String> {
+    let mut yaml = vec![
+        "  serviceAccount:".to_owned(),
+        format!("    name: {}", yaml_quoted(account)),
+    ];
+    yaml.extend(rejoins.then(|| "    reacquire: Allow".to_owned()));
+    if controllers
+        .iter()
+        .any(|controller| controller.hosts_operator)
+    {
+        yaml.push(
+            "    refuse: FormerOwners # the operator may depend on this controller".to_owned(),
+        );
+    }
+
+    let mut exceptions = controllers
+        .iter()
+        .flat_map(|controller| controller.missing_exceptions(pod_namespace, account, &[]))
+        .peekable();
+    yaml.extend(exceptions.peek().map(|_| "    exceptions:".to_owned()));
+    yaml.extend(exceptions.map(|exception| format!("    - {exception}")));
+
+    yaml
 }
 
 /// Renders the lines that follow `spec.coordinator.lease.name` of the lock `namespace/name`.

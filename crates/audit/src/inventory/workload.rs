@@ -170,13 +170,8 @@ pub(crate) fn parse(
         .filter_map(|volume| Some((volume.get("name")?.as_str()?, volume)))
         .flat_map(configs_of)
         .collect::<Vec<_>>();
-    let claims = list("volumes").filter_map(|volume| volume.get("persistentVolumeClaim"));
-    let claims = claims.filter(|claim| claim.get("readOnly") != Some(&Value::Bool(true)));
 
-    let account = ["serviceAccountName", "serviceAccount"]
-        .iter()
-        .find_map(|field| pods?.get(*field)?.as_str());
-    let service_account: Arc<str> = account.unwrap_or("default").into();
+    let service_account = service_account_of(pods);
     let (suppressions, suppression_errors) = suppress::read(annotations(value));
 
     let pod = PodContext {
@@ -206,10 +201,7 @@ pub(crate) fn parse(
         place: place.clone(),
         election_account: is_long_running.then(|| service_account.clone()),
         service_account,
-        images: list("initContainers")
-            .chain(list("containers"))
-            .filter_map(|container| Some(container.get("image")?.as_str()?.to_owned()))
-            .collect(),
+        images: images_of(pods).collect(),
         database: pods
             .filter(|_| !singletons.is_empty())
             .and_then(|pod| traits::database_of(pod, is_long_running)),
@@ -226,9 +218,7 @@ pub(crate) fn parse(
             job_concurrency(value)
         },
         claims: VolumeClaims {
-            written: claims
-                .filter_map(|claim| Some(claim.get("claimName")?.as_str()?.to_owned()))
-                .collect(),
+            written: written_claims(pods).collect(),
             is_read_write_once,
         },
         signs: catalog().signs.scan_object(&kind, value),
@@ -238,6 +228,28 @@ pub(crate) fn parse(
         pod_labels: pod_labels.and_then(relation::labels).unwrap_or_default(),
         inferred_from: None,
     })
+}
+
+/// The images of a pod's init containers, followed by those of its other containers.
+fn images_of(pods: Option<&Value>) -> impl Iterator<Item = String> {
+    pod_list(pods, "initContainers")
+        .chain(pod_list(pods, "containers"))
+        .filter_map(|container| Some(container.get("image")?.as_str()?.to_owned()))
+}
+
+/// The name of the ServiceAccount that a pod runs as.
+fn service_account_of(pods: Option<&Value>) -> Arc<str> {
+    let account = ["serviceAccountName", "serviceAccount"]
+        .iter()
+        .find_map(|field| pods?.get(*field)?.as_str());
+    account.unwrap_or("default").into()
+}
+
+/// The names of the PersistentVolumeClaims that a pod may write to.
+fn written_claims(pods: Option<&Value>) -> impl Iterator<Item = String> {
+    let claims = pod_list(pods, "volumes").filter_map(|volume| volume.get("persistentVolumeClaim"));
+    let claims = claims.filter(|claim| claim.get("readOnly") != Some(&Value::Bool(true)));
+    claims.filter_map(|claim| Some(claim.get("claimName")?.as_str()?.to_owned()))
 }
 
 /// The number of pods that a Job or CronJob runs at once.

@@ -81,10 +81,7 @@ pub(crate) fn render(
         ..
     }) = destination
     {
-        let accounts = account_names(objects.iter().map(|(_, value)| value));
-        for (_, value) in &mut objects {
-            set_namespace(value, namespace, &accounts);
-        }
+        override_namespace(&mut objects, namespace);
     }
 
     let namespace = destination.map_or(namespace, |destination| &destination.namespace);
@@ -108,6 +105,14 @@ pub(crate) fn render(
         built,
         extracted,
         files: kustomization.files.clone(),
+    }
+}
+
+/// Moves all objects into the namespace that their Flux or Argo CD destination forces.
+fn override_namespace(objects: &mut [(SourceLocation, Value)], namespace: &str) {
+    let accounts = account_names(objects.iter().map(|(_, value)| value));
+    for (_, value) in objects {
+        set_namespace(value, namespace, &accounts);
     }
 }
 
