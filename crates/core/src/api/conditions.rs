@@ -393,6 +393,7 @@ pub fn merge(
     now: Timestamp,
 ) -> Vec<Condition> {
     let now = truncate_to_seconds(now);
+
     findings
         .into_iter()
         .map(|finding| {

@@ -130,6 +130,7 @@ impl ConnectionSpecExt for ConnectionSpec {
             &self.user_key,
         ];
         let parts = parts.map(|part| part.as_deref().unwrap_or_default());
+
         format!(
             "{}\0{}",
             self.secret_name,

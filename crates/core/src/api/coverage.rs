@@ -80,6 +80,7 @@ impl CoverageExt for Coverage {
             awaiting_proof: None,
             ..coverage.clone()
         };
+
         let lists = self
             .awaiting_proof
             .as_ref()
@@ -108,6 +109,7 @@ impl CoverageExt for Coverage {
             ("Awaits proof", list(&self.awaiting_proof)),
             ("Not checked", self.not_checked.clone()),
         ];
+
         rows.into_iter()
             .filter_map(|(label, value)| Some((label, value?)))
             .collect()
@@ -160,6 +162,7 @@ impl NameListExt for NameList {
             bytes += name.len();
             bytes <= max_bytes
         });
+
         Self {
             count: self.count,
             names: names.collect(),

@@ -753,6 +753,7 @@ fn complete<K: CustomResourceExt + HasAdditions>(
             plural,
             at: "openAPIV3Schema".into(),
         })?;
+
     let generator = SchemaSettings::openapi3()
         .with(|settings| settings.inline_subschemas = true)
         .into_generator();
@@ -761,12 +762,31 @@ fn complete<K: CustomResourceExt + HasAdditions>(
         generator.into_root_schema_for::<K::Additions>().as_value(),
     );
     normalize_schema(schema);
-    let missing_path = |at: &str| CrdError::NoSuchPlace {
+
+    add_validation_rules(schema, plural)?;
+    add_list_types(schema, plural)?;
+    mark_advanced_fields(schema, plural)?;
+    complete_status(schema, plural)?;
+
+    Ok(serde_json::from_value(value)?)
+}
+
+/// Like [`find`], but a missing path is an error in the CRD of `plural`.
+fn require<'a>(
+    schema: &'a mut Value,
+    plural: &'static str,
+    at: &str,
+) -> Result<&'a mut Map<String, Value>, CrdError> {
+    find(schema, at).ok_or_else(|| CrdError::NoSuchPlace {
         plural,
         at: at.into(),
-    };
+    })
+}
+
+/// Adds the CEL rules of [`RULES`].
+fn add_validation_rules(schema: &mut Value, plural: &'static str) -> Result<(), CrdError> {
     for rule in RULES.iter().filter(|rule| rule.plural == plural) {
-        let node = find(schema, rule.at).ok_or_else(|| missing_path(rule.at))?;
+        let node = require(schema, plural, rule.at)?;
         let rules = node
             .entry("x-kubernetes-validations")
             .or_insert_with(|| json!([]));
@@ -774,35 +794,54 @@ fn complete<K: CustomResourceExt + HasAdditions>(
             rules.push(json!({"rule": rule.rule, "message": rule.message}));
         }
     }
+
+    Ok(())
+}
+
+/// Marks the lists that are maps or sets, so that the API server refuses duplicate entries.
+fn add_list_types(schema: &mut Value, plural: &'static str) -> Result<(), CrdError> {
     for (_, at, keys) in LIST_MAPS
         .iter()
         .filter(|(row_plural, ..)| *row_plural == plural)
     {
-        let node = find(schema, at).ok_or_else(|| missing_path(at))?;
+        let node = require(schema, plural, at)?;
         node.insert("x-kubernetes-list-type".into(), json!("map"));
         node.insert("x-kubernetes-list-map-keys".into(), json!(keys));
     }
+
     for (_, at) in LIST_SETS
         .iter()
         .filter(|(row_plural, _)| *row_plural == plural)
     {
-        find(schema, at)
-            .ok_or_else(|| missing_path(at))?
-            .insert("x-kubernetes-list-type".into(), json!("set"));
+        require(schema, plural, at)?.insert("x-kubernetes-list-type".into(), json!("set"));
     }
+
+    Ok(())
+}
+
+/// Prefixes the description of each field in [`ADVANCED`].
+fn mark_advanced_fields(schema: &mut Value, plural: &'static str) -> Result<(), CrdError> {
     for (_, at) in ADVANCED
         .iter()
         .filter(|(row_plural, _)| *row_plural == plural)
     {
-        let node = find(schema, at).ok_or_else(|| missing_path(at))?;
+        let node = require(schema, plural, at)?;
         if let Some(Value::String(description)) = node.get_mut("description") {
             description.insert_str(0, "Advanced. ");
         }
     }
-    let status = find(schema, "status").ok_or_else(|| missing_path("status"))?;
+
+    Ok(())
+}
+
+/// Makes the status atomic, and gives it a default.
+fn complete_status(schema: &mut Value, plural: &'static str) -> Result<(), CrdError> {
+    let status = require(schema, plural, "status")?;
+
     // The operator replaces the whole status. Tracking an owner for each of its fields would make every object
     // larger, and every request slower.
     status.insert("x-kubernetes-map-type".into(), json!("atomic"));
+
     // The default status makes tools that wait for `Ready` block until the operator writes one.
     status.insert(
         "default".into(),
@@ -814,7 +853,8 @@ fn complete<K: CustomResourceExt + HasAdditions>(
             "lastTransitionTime": "1970-01-01T00:00:00Z",
         }]}),
     );
-    Ok(serde_json::from_value(value)?)
+
+    Ok(())
 }
 
 /// Copies the properties that `schema` lacks from `additions`, at any depth.

@@ -40,11 +40,13 @@ impl FromStr for ShortDuration {
         let mut rest = text;
         let mut total = Duration::ZERO;
         let mut parts = 0;
+
         while !rest.is_empty() {
             let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
             let (number, tail) = rest.split_at(digits);
             let unit = tail.bytes().take_while(u8::is_ascii_alphabetic).count();
             let (unit, tail) = tail.split_at(unit);
+
             let milliseconds = match unit {
                 "h" => 3_600_000,
                 "m" => 60_000,
@@ -52,14 +54,17 @@ impl FromStr for ShortDuration {
                 "ms" => 1,
                 _ => return Err(error()),
             };
+
             parts += 1;
             if digits == 0 || digits > 5 || parts > 4 {
                 return Err(error());
             }
+
             let number: u64 = number.parse().map_err(|_| error())?;
             total += Duration::from_millis(number * milliseconds);
             rest = tail;
         }
+
         if parts == 0 {
             Err(error())
         } else {
@@ -95,6 +100,7 @@ impl fmt::Display for ShortDuration {
         if self.0.is_zero() {
             return f.write_str("0s");
         }
+
         parts
             .iter()
             .filter(|(n, _)| *n > 0)

@@ -21,6 +21,7 @@ pub fn expires_at(metadata: &ObjectMeta, duration_seconds: i32) -> Option<Timest
             .is_some_and(|fields| fields.0.pointer("/f:spec/f:renewTime").is_some())
     };
     entries.iter().find(is_renewal)?;
+
     // As in client-go, any change of the spec counts as a renewal. Labels and annotations do not.
     let writes = entries.iter().filter(|entry| {
         entry
@@ -31,6 +32,7 @@ pub fn expires_at(metadata: &ObjectMeta, duration_seconds: i32) -> Option<Timest
     let times: Vec<_> = writes
         .map(|entry| Some(entry.time.as_ref()?.0))
         .collect::<Option<_>>()?;
+
     times
         .into_iter()
         .max()?

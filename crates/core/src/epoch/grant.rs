@@ -157,14 +157,16 @@ impl GrantDecisionExt for GrantDecision {
             unreadable_fence: None,
             ..*input
         };
-        let Ok(minted) = mint(&input).or_else(|_| {
+        let minted = mint(&input).or_else(|_| {
             mint(&GrantInput {
                 fences: &[],
                 ..input
             })
-        }) else {
+        });
+        let Ok(minted) = minted else {
             return;
         };
+
         self.epoch = Some(minted.epoch);
         self.reserve = minted.reserve;
         if let Some(grant) = &mut self.grant {
@@ -188,6 +190,7 @@ pub fn decide(input: &GrantInput<'_>, now: &Time) -> GrantDecision {
     if let Some((revocation, rolled_back)) = due_revocation(input) {
         return revoke(input, revocation, rolled_back);
     }
+
     let lease = match input.lease {
         LeaseRead::Found(lease) => lease,
         LeaseRead::Missing => return end_term(input, GrantOutcome::LeaseMissing),
@@ -202,6 +205,7 @@ pub fn decide(input: &GrantInput<'_>, now: &Time) -> GrantDecision {
     if let Some(older) = input.shared_with {
         return without_grant(input, GrantOutcome::LeaseShared(older.to_owned()));
     }
+
     let rolled_back = is_rolled_back(input, lease);
     let refuse = |standing| GrantDecision {
         rolled_back,
@@ -212,6 +216,7 @@ pub fn decide(input: &GrantInput<'_>, now: &Time) -> GrantDecision {
         Ok(None) => return refuse(GrantOutcome::Released),
         Err(error) => return refuse(GrantOutcome::HolderUnusable(error.clone())),
     };
+
     let step = if rolled_back {
         TermChange::Begins(TermRule::RolledBack)
     } else {
@@ -235,13 +240,12 @@ fn recorded_term<'a>(input: &GrantInput<'a>) -> Option<TermRecord<'a>> {
 /// Returns the revocation that is due, and whether a rollback was detected. [`revoke`] sets its epoch and
 /// state.
 fn due_revocation(input: &GrantInput<'_>) -> Option<(RevocationStatus, bool)> {
-    match (
-        input
-            .revoke
-            .zip(input.grant)
-            .filter(|(request, grant)| request.names(grant)),
-        input.revoked,
-    ) {
+    let requested = input
+        .revoke
+        .zip(input.grant)
+        .filter(|(request, grant)| request.names(grant));
+
+    match (requested, input.revoked) {
         (Some((request, grant)), _) => first_revocation(input, request, grant),
         (None, Some(revoked)) => repeated_revocation(input, revoked),
         (None, None) => revocation_of_recreated_lock(input).map(|revocation| (revocation, false)),
@@ -281,18 +285,17 @@ fn first_revocation(
         ended: term_has_ended(input, grant.record())?,
         reason: request.reason.clone(),
     };
+
     let LeaseRead::Found(lease) = input.lease else {
         return Some((revocation, false));
     };
+
     let rolled_back = is_rolled_back(input, lease);
-    Some((
-        if rolled_back {
-            with_current_version(revocation, lease)
-        } else {
-            revocation
-        },
-        rolled_back,
-    ))
+    if rolled_back {
+        Some((with_current_version(revocation, lease), true))
+    } else {
+        Some((revocation, false))
+    }
 }
 
 /// Repeats an existing revocation if a rollback, a fence or `spec.epochFloor` requires a higher epoch.
@@ -307,6 +310,7 @@ fn repeated_revocation(
     {
         return Some((with_current_version(revoked.clone(), lease), true));
     }
+
     let ended = if revoked.ended {
         // Any current holder is in a new term.
         let is_held =
@@ -315,6 +319,7 @@ fn repeated_revocation(
     } else {
         term_has_ended(input, revoked.record())?
     };
+
     // A user raised the floor to force a new activation, for example after a restore.
     let is_below_floor = !revoked.ended && revoked.epoch.get() <= input.floor;
     // The epoch was minted while a fence was unreadable, and that fence turns out to be ahead.
@@ -323,6 +328,7 @@ fn repeated_revocation(
             .fences
             .iter()
             .any(|fence| fence.shuts_out(revoked.epoch, ""));
+
     (is_below_floor || is_superseded).then(|| {
         (
             RevocationStatus {
@@ -342,11 +348,13 @@ fn revocation_of_recreated_lock(input: &GrantInput<'_>) -> Option<RevocationStat
     let Ok(Some(holder)) = &lease.holder else {
         return None;
     };
+
     let request = input.revoke.filter(|request| {
         input.epoch.is_none()
             && input.grant.is_none()
             && request.matches_lease(holder, lease, input.pod_uid)
     })?;
+
     Some(RevocationStatus {
         epoch: Epoch::FIRST,
         state: GrantState::Pending,
@@ -366,6 +374,7 @@ fn with_current_version(revocation: RevocationStatus, lease: &LeaseView) -> Revo
     } else {
         &revocation.term.resource_version
     };
+
     let term = Term {
         resource_version: version.clone(),
         ..revocation.term.clone()
@@ -427,10 +436,12 @@ fn begin_term(
             };
         }
     };
+
     let same_holder_steps = match (rule, recorded_term(input)) {
         (TermRule::Reacquired, Some(last)) => last.same_holder_steps.saturating_add(1),
         _ => 0,
     };
+
     GrantDecision {
         epoch: Some(minted.epoch),
         grant: Some(Grant {
@@ -457,10 +468,12 @@ fn mint(input: &GrantInput<'_>) -> Result<Minted, GrantOutcome> {
             why: why.to_owned(),
         });
     }
+
     let reservation = input
         .reservation
         .as_ref()
         .map_err(|error| GrantOutcome::ReservationUnreadable(error.clone()))?;
+
     let sources = EpochSources {
         lock_uid: input.lock_uid,
         status: input.epoch,
@@ -495,9 +508,11 @@ fn is_rolled_back(input: &GrantInput<'_>, lease: &LeaseView) -> bool {
                     .recorded()
                     .is_some_and(|owner| fence.shuts_out(owner.epoch(), owner.holder()))
         });
+
     read_is_old || memory_is_ahead || fence_is_ahead
 }
 
+/// Drops the grant, and keeps the epoch and the revocation.
 fn without_grant(input: &GrantInput<'_>, standing: GrantOutcome) -> GrantDecision {
     GrantDecision {
         grant: None,
@@ -507,17 +522,22 @@ fn without_grant(input: &GrantInput<'_>, standing: GrantOutcome) -> GrantDecisio
 
 /// Drops the grant. A revoked term is marked as ended only if the Lease that was read is its own.
 fn end_term(input: &GrantInput<'_>, standing: GrantOutcome) -> GrantDecision {
-    let is_same_lease = |revoked: &RevocationStatus| matches!(input.lease, LeaseRead::Found(lease) if lease.uid == revoked.term.lease_uid);
-    let revoked = input.revoked.map(|revoked| RevocationStatus {
-        ended: revoked.ended || is_same_lease(revoked),
-        ..revoked.clone()
+    let revoked = input.revoked.map(|revoked| {
+        let is_same_lease =
+            matches!(input.lease, LeaseRead::Found(lease) if lease.uid == revoked.term.lease_uid);
+        RevocationStatus {
+            ended: revoked.ended || is_same_lease,
+            ..revoked.clone()
+        }
     });
+
     GrantDecision {
         revoked,
         ..without_grant(input, standing)
     }
 }
 
+/// Keeps the epoch, the grant and the revocation as they are recorded.
 fn unchanged(input: &GrantInput<'_>, standing: GrantOutcome) -> GrantDecision {
     GrantDecision {
         epoch: input.epoch,

@@ -49,6 +49,7 @@ impl Holder {
         if text.len() > Self::MAX_BYTES {
             return Err(HolderError::TooLong(text.len()));
         }
+
         match text.char_indices().find(|(_, c)| c.is_control()) {
             Some((at, c)) => Err(HolderError::ControlCharacter { code: c.into(), at }),
             None => Ok(Self(text)),
@@ -68,15 +69,8 @@ impl Holder {
             .0
             .split_once('_')
             .map_or(self.0.as_str(), |(pod, _)| pod);
-        let is_label = |label: &str| {
-            !label.is_empty()
-                && !label.starts_with('-')
-                && !label.ends_with('-')
-                && label
-                    .bytes()
-                    .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-        };
-        (name.len() <= 253 && name.split('.').all(is_label)).then_some(name)
+
+        (name.len() <= 253 && name.split('.').all(is_pod_name_label)).then_some(name)
     }
 
     /// The UUID after the first `_` of a client-go identity. It is generated at each start, so it identifies
@@ -84,14 +78,26 @@ impl Holder {
     pub fn process(&self) -> Option<&str> {
         let (_, rest) = self.0.split_once('_')?;
         let parts: Vec<_> = rest.split('-').collect();
-        let is_hex = |part: &str| {
-            part.bytes()
-                .all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b))
-        };
-        (parts.iter().map(|part| part.len()).eq([8, 4, 4, 4, 12])
-            && parts.iter().all(|part| is_hex(part)))
-        .then_some(rest)
+
+        let has_uuid_shape = parts.iter().map(|part| part.len()).eq([8, 4, 4, 4, 12]);
+        (has_uuid_shape && parts.iter().all(|part| is_lower_hex(part))).then_some(rest)
     }
+}
+
+/// Whether `label` may stand between the dots of a pod's name.
+fn is_pod_name_label(label: &str) -> bool {
+    !label.is_empty()
+        && !label.starts_with('-')
+        && !label.ends_with('-')
+        && label
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
+}
+
+/// Whether `text` has only lower-case hexadecimal digits.
+fn is_lower_hex(text: &str) -> bool {
+    text.bytes()
+        .all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
 }
 
 /// Methods of [`Holder`] that are not part of its released API.
@@ -159,10 +165,7 @@ impl JsonSchema for Holder {
 /// The password hash at the end of a holder identity.
 pub fn password_hash(holder: &str) -> Option<&str> {
     let (_, hash) = holder.rsplit_once('_')?;
-    let is_hash = hash.len() == 64
-        && hash
-            .bytes()
-            .all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte));
+    let is_hash = hash.len() == 64 && is_lower_hex(hash);
     is_hash.then_some(hash)
 }
 

@@ -59,9 +59,11 @@ impl Reservation {
                 text.chars().take(80).collect::<String>()
             ))
         };
+
         let (last, uid) = text.split_once(' ').ok_or_else(error)?;
         let canonical =
             !last.starts_with(['0', '+']) && !uid.is_empty() && !uid.contains(char::is_whitespace);
+
         match last.parse::<u64>() {
             Ok(last) if canonical && last <= Epoch::MAX_VALUE => Ok(Self {
                 last,
@@ -184,6 +186,7 @@ pub fn next(sources: &EpochSources<'_>) -> Result<Minted, MintError> {
     .into_iter()
     .max()
     .unwrap_or(0);
+
     let mut highest = known;
     for fence in sources.fences {
         if fence.epoch > known.saturating_add(PLAUSIBLE_FENCE_LEAD) {
@@ -195,6 +198,7 @@ pub fn next(sources: &EpochSources<'_>) -> Result<Minted, MintError> {
         }
         highest = highest.max(fence.epoch);
     }
+
     let epoch = highest
         .checked_add(1)
         .and_then(|n| Epoch::new(n).ok())
@@ -202,6 +206,7 @@ pub fn next(sources: &EpochSources<'_>) -> Result<Minted, MintError> {
     if epoch.get() > status.saturating_add(LARGEST_JUMP) && epoch.get() != sources.floor + 1 {
         return Err(MintError::JumpTooLarge { next: epoch.get() });
     }
+
     let covered = sources
         .reservation
         .is_some_and(|r| r.uid == sources.lock_uid && epoch.get() <= r.last);
@@ -226,6 +231,7 @@ pub fn retire(
     let covered_by_status = fence <= status.map_or(0, Epoch::get);
     let covered_by_reservation =
         reservation.is_some_and(|r| fence <= r.floor_for(lock_uid, status));
+
     (!covered_by_status && !covered_by_reservation).then(|| Reservation {
         last: fence
             .max(reservation.map_or(0, |r| r.last))

@@ -32,6 +32,7 @@ pub fn workload(pod: &ObjectMeta) -> Option<String> {
         .as_ref()
         .and_then(|labels| labels.get("pod-template-hash"));
     let deployment = hash.and_then(|hash| owner.name.strip_suffix(hash)?.strip_suffix('-'));
+
     Some(match deployment {
         Some(name) if owner.kind == "ReplicaSet" => format!("Deployment {name}"),
         _ => format!("{} {}", owner.kind, owner.name),
@@ -79,20 +80,7 @@ impl From<Pod> for PodView {
                 .flatten()
                 .flatten()
                 .collect();
-        let life = |name: &str| {
-            let state = statuses
-                .iter()
-                .find(|status| status.name == name)
-                .and_then(|status| status.state.as_ref());
-            match state.map(|state| state.running.as_ref()) {
-                None => RunState::Unknown,
-                Some(None) => RunState::None,
-                Some(Some(running)) => running
-                    .started_at
-                    .as_ref()
-                    .map_or(RunState::Unknown, |at| RunState::Since(at.0)),
-            }
-        };
+
         let is_sidecar = |container: &k8s_openapi::api::core::v1::Container| {
             container.restart_policy.as_deref() == Some("Always")
         };
@@ -102,11 +90,13 @@ impl From<Pod> for PodView {
             .flatten()
             .filter(|container| is_sidecar(container));
         let containers = spec.containers.iter().chain(sidecars);
+
         let sources = spec
             .volumes
             .iter()
             .flatten()
             .filter_map(|volume| volume.projected.as_ref()?.sources.as_ref());
+
         Self {
             workload: workload(&pod.metadata),
             uid: pod.metadata.uid.unwrap_or_default(),
@@ -118,11 +108,28 @@ impl From<Pod> for PodView {
                 .any(|source| source.service_account_token.is_some()),
             containers: containers
                 .map(|c| Container {
-                    life: life(&c.name),
+                    life: run_state(&statuses, &c.name),
                     name: c.name.clone(),
                 })
                 .collect(),
         }
+    }
+}
+
+/// The state that the kubelet reports for the container `name`.
+fn run_state(statuses: &[ContainerStatus], name: &str) -> RunState {
+    let state = statuses
+        .iter()
+        .find(|status| status.name == name)
+        .and_then(|status| status.state.as_ref());
+
+    match state.map(|state| state.running.as_ref()) {
+        None => RunState::Unknown,
+        Some(None) => RunState::None,
+        Some(Some(running)) => running
+            .started_at
+            .as_ref()
+            .map_or(RunState::Unknown, |at| RunState::Since(at.0)),
     }
 }
 

@@ -55,6 +55,7 @@ impl RecentOwner {
             .term
             .acquire_time
             .map(|at| Time(crate::util::text::truncate_to_seconds(at)));
+
         Some(Self {
             pod_uid: grant.term.pod_uid.clone()?,
             epoch: grant.epoch,
@@ -120,22 +121,32 @@ pub fn term_end(
     let Some(lease) = lease.filter(|lease| !last.is_of(lease)) else {
         return now.clone();
     };
-    let takeover = || {
-        let acquired = lease.acquire_time.filter(|_| lease.holder != Ok(None))?;
-        // Some clients keep the previous holder's `acquireTime` when they take over.
-        let is_own = last
-            .term
-            .acquire_time
-            .is_some_and(|earlier| earlier < acquired);
-        acquired
-            .min(now.0)
-            .checked_add(CLOCK_MARGIN)
-            .ok()
-            .filter(|_| is_own)
-    };
-    Time(crate::util::text::truncate_to_seconds(
-        last_renewal.or_else(takeover).unwrap_or(now.0),
-    ))
+
+    let end = last_renewal
+        .or_else(|| latest_takeover_time(last, lease, now))
+        .unwrap_or(now.0);
+    Time(crate::util::text::truncate_to_seconds(end))
+}
+
+/// The time at which the successor of `last` acquired the Lease, plus [`CLOCK_MARGIN`]. `None` if there is no
+/// successor, or the Lease does not show when it took over.
+fn latest_takeover_time(
+    last: &Grant,
+    lease: &super::term::LeaseView,
+    now: &Time,
+) -> Option<Timestamp> {
+    let acquired = lease.acquire_time.filter(|_| lease.holder != Ok(None))?;
+
+    // Some clients keep the previous holder's `acquireTime` when they take over.
+    let is_own = last
+        .term
+        .acquire_time
+        .is_some_and(|earlier| earlier < acquired);
+    acquired
+        .min(now.0)
+        .checked_add(CLOCK_MARGIN)
+        .ok()
+        .filter(|_| is_own)
 }
 
 /// Returns the recent owners after the grant `last` has ended at the time `now`. `existing_pods` holds the
@@ -152,9 +163,11 @@ pub fn record_ended_grant(
         existing_pods.is_none_or(|existing_pods| existing_pods.contains(&owner.pod_uid))
     };
     let mut recent: Vec<_> = recent.iter().filter(exists).cloned().collect();
+
     let Some(mut owner) = RecentOwner::from_grant(last, now) else {
         return recent;
     };
+
     if let Some(index) = recent
         .iter()
         .position(|earlier| earlier.pod_uid == owner.pod_uid)
@@ -165,6 +178,7 @@ pub fn record_ended_grant(
             owner.epoch = earlier.epoch;
         }
     }
+
     recent.push(owner);
     recent.drain(..recent.len().saturating_sub(MAX_RECENT));
     recent
@@ -184,6 +198,7 @@ pub fn prune_restarted(
             && recent.len() < MAX_RECENT
             && container_running_since(pod, containers, owner.threshold(&grant.holder)).is_none()
     };
+
     let is_owner = grant.term.pod_uid.as_deref() == Some(&pod.uid);
     recent
         .iter()
@@ -208,12 +223,14 @@ pub fn detect_reuse(
             container_running_since(pod, containers, moment).map(|container| container.name.clone())
         }
     };
+
     if let Some(owner) = recent.iter().find(|owner| owner.pod_uid == uid) {
         let epoch = Some(owner.epoch);
         return running_since(owner.threshold(&grant.holder))
             .filter(|_| !is_consecutive(owner, grant))
             .map(|container| ProcessReuse { epoch, container });
     }
+
     // The pod may have been evicted from a full list.
     let earliest = recent
         .iter()
@@ -223,6 +240,7 @@ pub fn detect_reuse(
     let is_younger = pod
         .and_then(|pod| pod.created)
         .is_some_and(|created| created > earliest);
+
     running_since(earliest)
         .filter(|_| !is_younger)
         .map(|container| ProcessReuse {
@@ -245,6 +263,7 @@ pub fn last_restart(
     let earlier = recent
         .iter()
         .find(|owner| is_owner && owner.pod_uid == pod.uid)?;
+
     let start = |container: &Container| match container.life {
         RunState::Since(started) => Some(started),
         // The kubelet may not have reported the new process yet.
@@ -252,10 +271,12 @@ pub fn last_restart(
         RunState::Unknown => None,
     };
     let reported = pod.holders(containers).filter_map(start).max();
+
     // The kubelet lags, and does not see a restart within a container.
     let processes = earlier.process.as_deref().zip(grant.holder.process());
     let is_unreported = processes.is_some_and(|(earlier, now)| earlier != now)
         && reported.is_none_or(|started| started <= earlier.last_possible_start(true));
+
     if is_unreported {
         Some(grant.since.0)
     } else {

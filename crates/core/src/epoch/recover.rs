@@ -131,9 +131,35 @@ pub enum RecoverError {
 /// When the new floor would exceed `MAX_FLOOR`, or when [`mint::next`], which determines the highest known
 /// epoch, fails.
 pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
-    let status = facts.epoch.map_or(0, Epoch::get);
+    let signs = restore_evidence(facts);
+
     let reserved = facts.reservation.map_or(0, |reservation| reservation.last);
+    let fences: Vec<_> = facts.boundaries.iter().filter_map(trusted_fence).collect();
+
+    let next = mint::next(&EpochSources {
+        lock_uid: facts.lock_uid,
+        status: facts.epoch,
+        floor: facts.floor.max(facts.above).max(reserved),
+        reservation: facts.reservation,
+        remembered: None,
+        fences: &fences,
+    })?;
+    let known = next.epoch.get() - 1;
+
+    let floor = floor_above(known, facts.margin)?;
+
+    Ok(RecoveryPlan {
+        signs,
+        known,
+        floor,
+    })
+}
+
+/// Compares the lock's status with its fences and its reservation, and lists each record that is behind.
+fn restore_evidence(facts: &RecoveryFacts<'_>) -> Vec<RestoreEvidence> {
+    let status = facts.epoch.map_or(0, Epoch::get);
     let mut signs = Vec::new();
+
     // During activation, no particular fence is expected. Without an owner, the fences should be at the last
     // epoch.
     let expected = match facts.recorded {
@@ -152,6 +178,7 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
             signs.push(RestoreEvidence::BoundaryBehind(boundary.name.clone()));
         }
     }
+
     match facts.reservation {
         Some(reservation) if reservation.last < status => {
             signs.push(RestoreEvidence::ReservationBehind);
@@ -163,39 +190,31 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
         None if status > 0 => signs.push(RestoreEvidence::ReservationBehind),
         _ => {}
     }
-    let fences: Vec<_> = facts
-        .boundaries
-        .iter()
-        .filter_map(|boundary| {
-            let (fence, holder) = boundary.fence.as_ref()?;
-            Some(TrustedFence {
-                boundary: boundary.name.clone(),
-                epoch: fence.get(),
-                holder: holder.clone(),
-            })
-        })
-        .collect();
-    let next = mint::next(&EpochSources {
-        lock_uid: facts.lock_uid,
-        status: facts.epoch,
-        floor: facts.floor.max(facts.above).max(reserved),
-        reservation: facts.reservation,
-        remembered: None,
-        fences: &fences,
-    })?;
-    let known = next.epoch.get() - 1;
-    let floor = known
-        .checked_add(facts.margin)
-        .filter(|floor| *floor <= MAX_FLOOR);
-    let floor = floor.ok_or(RecoverError::Exhausted {
-        known,
-        margin: facts.margin,
-    })?;
-    Ok(RecoveryPlan {
-        signs,
-        known,
-        floor,
+
+    signs
+}
+
+/// The boundary's fence as an input of minting. `None` if it has no fence.
+fn trusted_fence(boundary: &BoundaryFence) -> Option<TrustedFence> {
+    let (fence, holder) = boundary.fence.as_ref()?;
+    Some(TrustedFence {
+        boundary: boundary.name.clone(),
+        epoch: fence.get(),
+        holder: holder.clone(),
     })
+}
+
+/// The epoch of the boundary's fence, or 0 if it has none.
+fn fence_epoch(boundary: &BoundaryFence) -> u64 {
+    boundary.fence.as_ref().map_or(0, |(fence, _)| fence.get())
+}
+
+/// The floor that lies `margin` above the highest known epoch, unless it would exceed [`MAX_FLOOR`].
+fn floor_above(known: u64, margin: u64) -> Result<EpochFloor, RecoverError> {
+    known
+        .checked_add(margin)
+        .filter(|floor| *floor <= MAX_FLOOR)
+        .ok_or(RecoverError::Exhausted { known, margin })
 }
 
 /// Plans the recovery of a lock outside Kubernetes. Its tokens come from its lock service, and its status
@@ -204,25 +223,24 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
 /// # Errors
 /// When the new floor would exceed `MAX_FLOOR`.
 pub fn plan_external(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
-    let fence =
-        |boundary: &BoundaryFence| boundary.fence.as_ref().map_or(0, |(fence, _)| fence.get());
     let status = facts.epoch.map_or(0, Epoch::get);
-    let newest = facts.boundaries.iter().map(fence).fold(status, u64::max);
+    let newest = facts
+        .boundaries
+        .iter()
+        .map(fence_epoch)
+        .fold(status, u64::max);
+
     let behind = facts
         .boundaries
         .iter()
-        .filter(|boundary| boundary.has_fence && fence(boundary) < newest);
+        .filter(|boundary| boundary.has_fence && fence_epoch(boundary) < newest);
     let signs = behind
         .map(|boundary| RestoreEvidence::BoundaryBehind(boundary.name.clone()))
         .collect();
+
     let known = newest.max(facts.floor).max(facts.above);
-    let floor = known
-        .checked_add(facts.margin)
-        .filter(|floor| *floor <= MAX_FLOOR);
-    let floor = floor.ok_or(RecoverError::Exhausted {
-        known,
-        margin: facts.margin,
-    })?;
+    let floor = floor_above(known, facts.margin)?;
+
     Ok(RecoveryPlan {
         signs,
         known,

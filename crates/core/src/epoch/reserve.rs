@@ -121,27 +121,36 @@ impl ReservationMaps {
     /// # Errors
     /// When the entry is malformed.
     pub fn reservation(&self, lock: &str) -> Result<Option<Reservation>, ReservationError> {
-        let entry_in = |map: &Option<ConfigMap>| {
-            let text = map
-                .as_ref()
-                .and_then(|map| map.data.as_ref())
-                .and_then(|data| data.get(lock));
-            text.map(|text| Reservation::parse(text))
-                .transpose()
-                .map_err(|error| {
-                    // Name the mutable ConfigMap, where a corrected entry takes precedence.
-                    ReservationError::Malformed(format!(
-                        "ConfigMap {}, key {lock:?}: {error}",
-                        self.place(lock)
-                    ))
-                })
-        };
-        match (entry_in(&self.first), entry_in(&self.other)?) {
+        let in_first = self.entry_in(self.first.as_ref(), lock);
+        let in_other = self.entry_in(self.other.as_ref(), lock)?;
+
+        match (in_first, in_other) {
             // The first ConfigMap was restored from a copy with a higher reservation.
             (Ok(Some(first)), Some(other)) if first.last > other.last => Ok(Some(first)),
             (_, Some(other)) => Ok(Some(other)),
             (first, None) => first,
         }
+    }
+
+    /// Parses the lock's entry in one of the two ConfigMaps. `Ok(None)` if there is no entry.
+    fn entry_in(
+        &self,
+        map: Option<&ConfigMap>,
+        lock: &str,
+    ) -> Result<Option<Reservation>, ReservationError> {
+        let text = map
+            .and_then(|map| map.data.as_ref())
+            .and_then(|data| data.get(lock));
+
+        text.map(|text| Reservation::parse(text))
+            .transpose()
+            .map_err(|error| {
+                // Name the mutable ConfigMap, where a corrected entry takes precedence.
+                ReservationError::Malformed(format!(
+                    "ConfigMap {}, key {lock:?}: {error}",
+                    self.place(lock)
+                ))
+            })
     }
 
     /// Returns the next write needed to set the lock's reservation to `to`.
@@ -174,12 +183,14 @@ impl ReservationMaps {
                 limits.first,
             ),
         };
+
         if put(&mut map, lock, to, limit) {
             return Ok(ReservationWrite::Entry(map));
         }
         if place == RESERVATIONS {
             return Ok(ReservationWrite::Seal(map));
         }
+
         let names = map.data.map_or(0, |data| data.len());
         Err(ReservationError::Refused(format!(
             "ConfigMap {place} has {names} names and is full"
@@ -195,11 +206,13 @@ pub fn put(map: &mut ConfigMap, lock: &str, to: &Reservation, limit: usize) -> b
         .as_ref()
         .is_some_and(|data| data.contains_key(lock));
     let has_room = !is_new || size(map) + lock.len() + value.len() <= limit;
+
     if has_room {
         map.data
             .get_or_insert_with(BTreeMap::new)
             .insert(lock.to_owned(), value);
     }
+
     has_room
 }
 

@@ -61,6 +61,7 @@ impl Revocation {
         let Ok(revoked) = Holder::new(&self.holder) else {
             return false;
         };
+
         let record = TermRecord {
             holder: &revoked,
             term: &self.term,

@@ -171,6 +171,7 @@ impl TermRecordExt for TermRecord<'_> {
         if !self.matches_lease(reconciled) {
             return reconciled.clone();
         }
+
         let rule_4_is_off = self.same_holder_steps >= MAX_SAME_HOLDER_STEPS;
         LeaseView {
             // No counter exceeds `i32::MAX`, so this client's renewals trigger no reconcile.
@@ -227,6 +228,7 @@ pub fn step(
     else {
         return TermChange::Begins(TermRule::Acquired);
     };
+
     if term.lease_uid != lease.uid {
         return TermChange::Begins(TermRule::LeaseRecreated);
     }
@@ -241,6 +243,7 @@ pub fn step(
     {
         return TermChange::Begins(TermRule::Reacquired);
     }
+
     TermChange::Continues
 }
 

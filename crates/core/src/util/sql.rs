@@ -46,6 +46,7 @@ type Values<'a> = [(&'a str, &'a str)];
 fn render_code(template: &str, values: &Values<'_>) -> String {
     let mut sql = String::with_capacity(template.len());
     let mut rest = template;
+
     while let Some(first) = rest.chars().next() {
         let consumed = if let Some((placeholder, value)) = leading_placeholder(rest, values) {
             sql.push_str(value);
@@ -72,6 +73,7 @@ fn render_code(template: &str, values: &Values<'_>) -> String {
         };
         rest = &rest[consumed..];
     }
+
     sql
 }
 

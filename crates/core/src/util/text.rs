@@ -27,6 +27,7 @@ pub fn printable(text: &str) -> String {
                 '\u{2066}'..='\u{2069}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}'
             )
     };
+
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         if needs_escape(c) {
@@ -35,6 +36,7 @@ pub fn printable(text: &str) -> String {
             escaped.push(c);
         }
     }
+
     escaped
 }
 
@@ -123,6 +125,7 @@ pub fn examples(names: &[impl AsRef<str>], total: usize, max_bytes: usize) -> St
         bytes += name.len() + ", ".len();
         *index == 0 || bytes <= max_bytes
     };
+
     let listed: Vec<_> = names
         .iter()
         .map(AsRef::as_ref)
@@ -130,6 +133,7 @@ pub fn examples(names: &[impl AsRef<str>], total: usize, max_bytes: usize) -> St
         .take_while(fits)
         .map(|(_, name)| name)
         .collect();
+
     let rest = if listed.len() < total {
         format!(", … ({total} in total)")
     } else {
@@ -194,6 +198,7 @@ pub fn shell_words(script: &str) -> impl Iterator<Item = &str> {
             } else {
                 rest.find(OPERATORS).unwrap_or(rest.len())
             };
+
             let word;
             (word, rest) = rest.split_at(end);
             let word = word.trim_start_matches('(');

@@ -20,6 +20,7 @@ pub fn options(duplicate_keys: DuplicateKeyPolicy) -> Options {
     options.duplicate_keys = duplicate_keys;
     options.non_finite_float_policy = NonFiniteFloatPolicy::AsString;
     options.alias_limits.max_total_replayed_events = ALIAS_NODES;
+
     if let Some(budget) = &mut options.budget {
         budget.max_events = 2 * NODES;
         budget.max_nodes = NODES;
@@ -28,6 +29,7 @@ pub fn options(duplicate_keys: DuplicateKeyPolicy) -> Options {
         // One anchor with hundreds of aliases is common, and the limit above bounds the cost.
         budget.enforce_alias_anchor_ratio = false;
     }
+
     options
 }
 
@@ -43,9 +45,11 @@ pub fn parse_value(text: &str) -> Option<Value> {
 /// written. Returns `None` if there are none, or if the text is not YAML.
 pub fn without_tags(text: &str) -> Option<String> {
     let mut untagged = text.contains('!').then(|| text.as_bytes().to_vec())?;
+
     // Comments are skipped, because the parser can buffer only 32 consecutive ones.
     let mut options = granit_parser::Options::default();
     options.emit_comments = false;
+
     for event in granit_parser::Parser::new_from_str_with_options(text, options) {
         let (_, span) = event.ok()?;
         let Some(range) = span.tag_span().and_then(|tag| tag.byte_range()) else {
@@ -55,6 +59,7 @@ pub fn without_tags(text: &str) -> Option<String> {
             tag.fill(b' ');
         }
     }
+
     String::from_utf8(untagged)
         .ok()
         .filter(|untagged| untagged != text)

@@ -97,6 +97,7 @@ impl Section for KubernetesBoundary {
                     .map(|selector| format!("{resource} with labels {selector}")),
             );
         }
+
         entries
     }
 
@@ -113,6 +114,7 @@ impl Section for KubernetesBoundary {
             .exempt_subjects
             .iter()
             .filter_map(|exempt| exempt.user.clone().or_else(|| exempt.group.clone()));
+
         writers.chain(status_writers).chain(subjects).collect()
     }
 }

@@ -171,6 +171,7 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
                 reacquire: account.reacquire,
             });
         }
+
         let objects = self
             .object_settings()
             .filter(|objects| objects.claim == ClaimKind::PodIdentity)?;
