@@ -41,9 +41,11 @@ pub fn with_required_fields(
     if spec.declares(|kind| !kind.can_refuse) && refuses_by.is_none() {
         placeholders.push(("compensation", "TODO: say how the damage is repaired"));
     }
+
     for (name, placeholder) in placeholders {
         acceptance.insert(name.to_owned(), json!(placeholder));
     }
+
     fix.spec = Some(fields.to_string());
     fix
 }
@@ -85,6 +87,7 @@ pub fn expiry_state_until(
     let warning_starts = expires
         .checked_sub(warning_period)
         .unwrap_or(Timestamp::MIN);
+
     match now {
         now if expires <= now => (ExpiryState::Ended, None),
         now if warning_starts <= now => (ExpiryState::EndsSoon, Some(expires)),

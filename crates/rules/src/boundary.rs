@@ -102,6 +102,7 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
     {
         return BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::LOCK_NOT_FOUND, text);
     }
+
     let seen = match facts.evidence {
         Evidence::Seen(seen) => seen.as_ref(),
         Evidence::NotImplemented => {
@@ -118,14 +119,15 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
         }
         Evidence::Unseen => &BoundaryEvidence::default(),
     };
+
     let findings = &seen.findings;
-    let cannot = || {
+    let unenforceable = || {
         findings
             .has_limit(LimitName::CannotEnforce)
             .then(|| cannot_enforce(facts, "this server"))
     };
     violated(facts.spec, findings)
-        .or_else(cannot)
+        .or_else(unenforceable)
         .or_else(|| unproven(facts, seen))
         .or_else(|| unexplained_exemption(facts.spec))
         .or_else(|| uncovered(facts, findings))
@@ -144,6 +146,7 @@ pub fn guard_proven_until(facts: &BoundaryVerdictInput<'_>) -> Option<Timestamp>
     else {
         return None;
     };
+
     seen.findings.retain(|finding| match finding.reason {
         Reason::Limit(limit) => !matches!(
             limit,
@@ -155,6 +158,7 @@ pub fn guard_proven_until(facts: &BoundaryVerdictInput<'_>) -> Option<Timestamp>
     if blocking_limits(&seen.findings).next().is_some() {
         return None;
     }
+
     let evaluation = evaluate(&BoundaryVerdictInput {
         evidence: &Evidence::Seen(seen),
         ..*facts
@@ -176,6 +180,7 @@ pub fn for_epoch_source(
     if evaluation.proven_at.is_none() || is_guard_keyed == lock.is_keyed_at(spec) {
         return evaluation;
     }
+
     let message = "not proven yet for the lock's current source of epochs";
     BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::PROOF_PENDING, message)
 }
@@ -206,6 +211,7 @@ pub fn with_predicted_limits(
     else {
         return evaluation;
     };
+
     match evaluation.reason {
         reason::PROOF_PENDING => BoundaryEvaluation::new(
             BoundaryVerdict::Unproven,
@@ -223,7 +229,8 @@ pub fn with_predicted_limits(
     }
 }
 
-/// The stores' audits honour every exemption, so a placeholder in one takes effect here.
+/// The verdict for an exemption whose reason is still a placeholder. The stores' audits honour every exemption, so
+/// only this rule keeps such a boundary from being proven.
 fn unexplained_exemption(spec: &WriteBoundarySpec) -> Option<BoundaryEvaluation> {
     let message = placeholders::in_exemptions(spec).first()?.to_string();
     Some(BoundaryEvaluation::new(
@@ -247,6 +254,7 @@ fn uncovered(facts: &BoundaryVerdictInput<'_>, findings: &Findings) -> Option<Bo
     ))
 }
 
+/// The verdict for a spec that is invalid, is not supported, or shares a target with another lock.
 fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
     if let Some(error) = facts.field_errors.first() {
         let more = and_more(facts.field_errors.len() - 1);
@@ -256,6 +264,7 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
             format!("{error}{more}"),
         ));
     }
+
     if let Evidence::Seen(seen) = facts.evidence
         && let Some(shared) = seen.findings.first(&Reason::TargetShared)
     {
@@ -265,6 +274,7 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
             &shared.message,
         ));
     }
+
     if let Evidence::Seen(seen) = facts.evidence
         && let Some((reason::NOT_SUPPORTED, text)) = seen.findings.unproven_cause()
     {
@@ -274,6 +284,7 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
             text,
         ));
     }
+
     facts.target_shared.map(|other| {
         let message = format!(
             "another lock's write boundary {other} guards the same table or object: remove it from one of \
@@ -294,12 +305,14 @@ fn missing_lock_message(facts: &BoundaryVerdictInput<'_>) -> Option<String> {
     (*facts.lock == LockState::NotFound).then(text)
 }
 
+/// The verdict for an external receiver. The message also says if the lock does not exist.
 fn external(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
     let evaluation = external_with_lock(facts);
     let message = missing_lock_message(facts).map_or_else(
         || evaluation.message.clone(),
         |orphaned| format!("{}; {orphaned}", evaluation.message),
     );
+
     BoundaryEvaluation {
         message,
         ..evaluation
@@ -389,6 +402,7 @@ fn violated(spec: &WriteBoundarySpec, findings: &Findings) -> Option<BoundaryEva
         (Reason::GuardAltered, reason::GUARD_ALTERED),
         (Reason::WriterBypass, reason::BYPASS_FOUND),
     ];
+
     violations.iter().find_map(|(found, reason)| {
         Some(BoundaryEvaluation::new(
             verdict,
@@ -398,6 +412,7 @@ fn violated(spec: &WriteBoundarySpec, findings: &Findings) -> Option<BoundaryEva
     })
 }
 
+/// The verdict `Unproven` with its most urgent reason, or `None` if nothing stands in the way of the proof.
 fn unproven(
     facts: &BoundaryVerdictInput<'_>,
     seen: &BoundaryEvidence,
@@ -410,6 +425,7 @@ fn unproven(
             text,
         ))
     };
+
     if let Some(text) = findings
         .summary(&Reason::OwnerRefused)
         .filter(|_| !facts.spec.observes())
@@ -420,6 +436,7 @@ fn unproven(
         // The bypass invalidated the proof, so report it instead of the missing proof.
         return with_reason(reason::BYPASS_FOUND, text);
     }
+
     if facts.spec.observes() {
         let (reason, text) = observing(facts, seen);
         return with_reason(reason, text);
@@ -427,6 +444,7 @@ fn unproven(
     if let Some(text) = findings.required_recovery() {
         return with_reason(reason::RECOVERY_REQUIRED, text.to_owned());
     }
+
     let fresh = freshness(facts, seen);
     if let (Some((reason, text)), Err(_)) = (findings.unproven_cause(), &fresh) {
         return with_reason(reason, text.to_owned());
@@ -434,6 +452,7 @@ fn unproven(
     if let Err((reason, text)) = fresh {
         return with_reason(reason, text);
     }
+
     if let Some(text) = findings.summary(&Reason::NotDurable) {
         return with_reason(reason::FENCE_NOT_DURABLE, text);
     }
@@ -441,6 +460,7 @@ fn unproven(
         let text = detail(findings, LimitName::NoClaimSeen);
         return with_reason(reason::NO_CLAIM_SEEN, text.to_owned());
     }
+
     if let Some(text) = unaccepted_limits_message(
         facts,
         blocking_limits(findings).filter(|limit| *limit != LimitName::WritesNotCovered),
@@ -448,25 +468,36 @@ fn unproven(
     ) {
         return with_reason(reason::LIMIT_NOT_ACCEPTED, text);
     }
+
+    let (reason, text) = disagreement_with_lock(facts, seen)?;
+    with_reason(reason, text)
+}
+
+/// The reason and message if the lock does not exist, or the fence is not where the lock requires it.
+fn disagreement_with_lock(
+    facts: &BoundaryVerdictInput<'_>,
+    seen: &BoundaryEvidence,
+) -> Option<(&'static str, String)> {
     match facts.lock {
         LockState::NotFound => {
-            with_reason(reason::LOCK_NOT_FOUND, missing_lock_message(facts).unwrap_or_default())
+            let text = missing_lock_message(facts).unwrap_or_default();
+            Some((reason::LOCK_NOT_FOUND, text))
         }
         LockState::Taken => None,
         // A conditional update needs no activation: under its contract, the new owner's first write moves a
         // row's fence.
         LockState::Found { .. } if facts.spec.is_conditional() => None,
-        side if side.is_missed_by(seen.fence.as_ref()) => {
-            with_reason(reason::NOT_ACTIVATED, fence_mismatch_message(side, seen.fence.as_ref()))
+        lock if lock.is_missed_by(seen.fence.as_ref()) => {
+            Some((reason::NOT_ACTIVATED, fence_mismatch_message(lock, seen.fence.as_ref())))
         }
         // An object without a fence accepts every writer, including former owners.
         LockState::Found { active: None, .. } if facts.spec.type_.kind().may_be_new && seen.is_unfenced => {
-            with_reason(
+            Some((
                 reason::NOT_ACTIVATED,
                 "a target is missing or has no fence, and the lock has no owner. Any client may write the \
              target until a worker acquires the lock"
                     .to_owned(),
-            )
+            ))
         }
         LockState::Found { .. } => None,
     }
@@ -477,6 +508,7 @@ fn unproven(
 fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'static str, String) {
     let findings = &seen.findings;
     let is_ready = seen.stands && findings.unproven().is_none();
+
     if facts.spec.observes_by(ObserveBehaviour::WarnsPods)
         && (is_ready || *facts.evidence == Evidence::Unseen)
     {
@@ -485,6 +517,7 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
                     status reports it as safe";
         return (reason::OBSERVING, text.into());
     }
+
     if let Some((effect, condition)) = observing_without_counts(facts.spec) {
         let text = format!("mode Observe refuses no writes, and {effect}");
         if *facts.evidence == Evidence::Unseen {
@@ -496,11 +529,13 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
             );
         }
     }
+
     if *facts.evidence == Evidence::Unseen {
         let text = "mode Observe refuses no writes and counts those that mode Enforce would refuse: \
                     fencedlock status shows the counts";
         return (reason::OBSERVING, text.into());
     }
+
     if let Some((reason, cause)) = findings.unproven_cause() {
         return (reason, cause.to_owned());
     }
@@ -510,6 +545,7 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
             "the operator is installing the guard; no writes are counted yet".into(),
         );
     }
+
     let text = "the guard only counts the writes that it would refuse: set spec.mode to \
                 Enforce once fencedlock status reports it as safe";
     (reason::OBSERVING, text.into())
@@ -540,8 +576,9 @@ fn unaccepted_limits_message(
 ) -> Option<String> {
     let mut never_accepted = Vec::new();
     let mut expired = Vec::new();
-    let mut by = None;
+    let mut expired_acceptance = None;
     let mut explained = Vec::new();
+
     for limit in limits {
         match acceptance(facts.spec, limit, facts.now) {
             Acceptance::Valid(_) => {}
@@ -559,17 +596,18 @@ fn unaccepted_limits_message(
             Acceptance::None => never_accepted.push(limit),
             Acceptance::Expired(accepted) => {
                 expired.push(limit.to_string());
-                by = Some(accepted);
+                expired_acceptance = Some(accepted);
             }
         }
     }
+
     let never_accepted = (!never_accepted.is_empty()).then(|| {
         format!(
             "a proof cannot cover {}: remove the cause, or accept it in spec.riskAcceptance.covers",
             with_causes(&never_accepted, findings)
         )
     });
-    let expired = by.map(|accepted| {
+    let expired = expired_acceptance.map(|accepted| {
         let by = &accepted.accepted_by;
         let at = accepted.expires.0;
         format!(
@@ -578,6 +616,7 @@ fn unaccepted_limits_message(
             expired.join(", ")
         )
     });
+
     let all: Vec<_> = explained
         .into_iter()
         .chain(never_accepted)
@@ -613,6 +652,7 @@ pub(super) fn fence_mismatch_message(lock: &LockState, fence: Option<&(Epoch, St
         || "at no epoch".to_owned(),
         |(fence, _)| format!("at epoch {fence}"),
     );
+
     match (lock, fence) {
         (
             LockState::Found {
@@ -640,10 +680,14 @@ pub(super) fn fence_mismatch_message(lock: &LockState, fence: Option<&(Epoch, St
     }
 }
 
+/// The verdict for a boundary with a valid proof: `Proven`, or `RiskAccepted` if it has accepted limits or declares
+/// every write harmless.
 fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> BoundaryEvaluation {
-    let (findings, proof) = (&seen.findings, seen.proof.as_ref());
+    let findings = &seen.findings;
+    let proof = seen.proof.as_ref();
     let max_age = SignedDuration::try_from(max_age(facts.spec)).unwrap_or(SignedDuration::MAX);
     let proof_expires = proof.and_then(|p| p.at.checked_add(max_age).ok());
+
     let accepted = blocking_limits(findings).next().is_some();
     let acceptance_expires = facts
         .spec
@@ -651,6 +695,7 @@ fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Boundary
         .as_ref()
         .filter(|_| accepted)
         .map(|a| a.expires.0);
+
     let (verdict, reason, message) = if accepted {
         let limits: Vec<_> = blocking_limits(findings).collect();
         let message = format!(
@@ -682,6 +727,7 @@ fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Boundary
                 .to_owned(),
         )
     };
+
     BoundaryEvaluation {
         contract: proof
             .map(|p| p.contract)
@@ -699,6 +745,7 @@ fn max_age(spec: &WriteBoundarySpec) -> Duration {
     ProofSchedule::max_age_of(spec.proof.as_ref())
 }
 
+/// Fails with a reason and a message unless the boundary has a proof that is neither void nor expired.
 fn freshness(
     facts: &BoundaryVerdictInput<'_>,
     seen: &BoundaryEvidence,
@@ -712,6 +759,7 @@ fn freshness(
     if let Some(cause) = &proof.void {
         return Err((reason::PROOF_VOID, cause.clone()));
     }
+
     let age = facts.now.duration_since(proof.at);
     let max_age = max_age(facts.spec);
     if age < -MAX_CLOCK_SKEW {
@@ -721,6 +769,7 @@ fn freshness(
         );
         return Err((reason::PROOF_EXPIRED, text));
     }
+
     if age > SignedDuration::try_from(max_age).unwrap_or(SignedDuration::MAX) {
         let text = format!(
             "the last complete proof is from {}, which is older than spec.proof.maxAge ({max_age:?}): run \
@@ -729,6 +778,7 @@ fn freshness(
         );
         return Err((reason::PROOF_EXPIRED, text));
     }
+
     Ok(())
 }
 

@@ -30,6 +30,7 @@ pub fn assess(expected: ShortDuration, last_claim: Option<Timestamp>, now: Times
                 .to_owned(),
         );
     };
+
     let silence = Duration::try_from(now.duration_since(last_claim)).unwrap_or_default();
     match (expected.get() + RECORDING_INTERVAL).checked_sub(silence) {
         Some(remaining) => Claims::Recent(remaining),

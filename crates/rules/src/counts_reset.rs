@@ -36,12 +36,14 @@ impl CountsReset {
     pub fn after_drill(boundary: &WriteBoundary) -> Option<Self> {
         let status = boundary.status.as_ref()?;
         let drill = status.drill.as_ref()?;
+
         // The store's clock may be ahead of the operator's.
         let writers = status
             .observed
             .iter()
             .flat_map(|observed| &observed.writers);
         let last_writes = writers.filter_map(|writer| Some(writer.last_at.as_ref()?.0));
+
         Some(Self {
             total: drill.refused?,
             at: last_writes.fold(drill.began_at.0, Timestamp::max),

@@ -223,12 +223,14 @@ pub fn skip_reason(boundary: Option<&WriteBoundary>) -> Option<String> {
                 .into(),
         );
     };
+
     if !boundary.spec.type_.kind().can_refuse {
         let receiver = boundary.spec.receiver().unwrap_or("its receiver");
         return Some(format!(
             "fencedlock has no guard at {receiver}, so a former owner's requests may take effect"
         ));
     }
+
     let is_invalid = boundary
         .status
         .as_ref()
@@ -255,6 +257,7 @@ pub fn report(
     at: Time,
 ) -> DrillReport {
     let boundaries: Vec<_> = examined.iter().map(boundary_result).collect();
+
     let mut untested: Vec<_> = examined
         .iter()
         .zip(&boundaries)
@@ -270,11 +273,13 @@ pub fn report(
             untested.extend(workers.refusals.iter().filter_map(missing_refusals));
         }
     }
+
     let status = lock.status.as_ref();
     let open = status.and_then(lock_problem);
     let refused = boundaries
         .iter()
         .any(|result| result.conduct == Conduct::Refused);
+
     DrillReport {
         version: VERSION,
         at,
@@ -324,10 +329,12 @@ fn lock_problem(status: &FencedLockStatus) -> Option<String> {
         status.verdict,
         Some(Verdict::Invalid | Verdict::Violated | Verdict::Unenforced | Verdict::Unproven)
     );
+
     let reason = status
         .reason
         .as_deref()
         .filter(|reason| is_bad && !is_boundary_reason(reason))?;
+
     let message = find(&status.conditions, on_lock::COMPLIANT)
         .map_or("", |condition| condition.message.as_str());
     Some(format!("{reason}: {message}"))
@@ -362,6 +369,7 @@ pub fn boundary_result(examined: &ExaminedBoundary) -> Rehearsed {
         .as_ref()
         .and_then(|boundary| boundary.status.as_ref());
     let verdict = status.and_then(|status| status.verdict);
+
     let drill = match &examined.answer {
         ExaminationResult::Made(drill) if skip_reason(examined.found.as_ref()).is_none() => {
             Some(drill.as_ref())
@@ -369,29 +377,9 @@ pub fn boundary_result(examined: &ExaminedBoundary) -> Rehearsed {
         _ => None,
     };
     let (conduct, why) = conduct(examined, drill);
-    let declared = examined
-        .found
-        .as_ref()
-        .and_then(|boundary| boundary.metadata.generation);
-    let is_evaluated = status.is_none_or(|status| status.observed_generation == declared);
-    let has_problem = !is_evaluated
-        || !matches!(
-            verdict,
-            Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
-        );
-    let open = examined
-        .found
-        .as_ref()
-        .filter(|_| has_problem)
-        .map(|boundary| {
-            if !is_evaluated {
-                return "NotJudged: the spec changed after the operator evaluated it".to_owned();
-            }
-            let reason = status
-                .and_then(|status| status.reason.as_deref())
-                .unwrap_or("NotJudged");
-            format!("{reason}: {}", verdict_message(boundary))
-        });
+
+    let open = examined.found.as_ref().and_then(open_problem);
+
     Rehearsed {
         name: examined.name.clone(),
         type_: examined.found.as_ref().map(|boundary| boundary.spec.type_),
@@ -407,6 +395,28 @@ pub fn boundary_result(examined: &ExaminedBoundary) -> Rehearsed {
     }
 }
 
+/// The reason and message of a boundary that is neither proven nor accepted for its current spec.
+fn open_problem(boundary: &WriteBoundary) -> Option<String> {
+    let status = boundary.status.as_ref();
+    if status.is_some_and(|status| status.observed_generation != boundary.metadata.generation) {
+        return Some("NotJudged: the spec changed after the operator evaluated it".to_owned());
+    }
+
+    let verdict = status.and_then(|status| status.verdict);
+    if matches!(
+        verdict,
+        Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
+    ) {
+        return None;
+    }
+
+    let reason = status
+        .and_then(|status| status.reason.as_deref())
+        .unwrap_or("NotJudged");
+    Some(format!("{reason}: {}", verdict_message(boundary)))
+}
+
+/// The outcome of a boundary's drill, with the reason unless it is `Refused`.
 fn conduct(examined: &ExaminedBoundary, drill: Option<&Drill>) -> (Conduct, Option<String>) {
     let not_tested = |why: String| (Conduct::NotTested, Some(why));
     let Some(drill) = drill else {
@@ -418,9 +428,11 @@ fn conduct(examined: &ExaminedBoundary, drill: Option<&Drill>) -> (Conduct, Opti
             ExaminationResult::Made(_) => not_tested(why.unwrap_or_default()),
         };
     };
+
     if let Some(why) = describe_probes(drill, ProbeOutcome::Failed) {
         return (Conduct::Failed, Some(why));
     }
+
     let declared = examined
         .found
         .as_ref()
@@ -428,12 +440,14 @@ fn conduct(examined: &ExaminedBoundary, drill: Option<&Drill>) -> (Conduct, Opti
     if drill.generation != declared {
         return not_tested("the spec changed after the examination: run the drill again".into());
     }
+
     if let Some(why) = &drill.failure {
         return not_tested(why.clone());
     }
     if let Some(why) = describe_probes(drill, ProbeOutcome::Inconclusive) {
         return not_tested(why);
     }
+
     let is_refused = drill.probes.iter().any(|probe| probe.refused.is_some());
     if examined
         .found
@@ -442,6 +456,7 @@ fn conduct(examined: &ExaminedBoundary, drill: Option<&Drill>) -> (Conduct, Opti
     {
         return not_tested("its guard only observes (mode: Observe), and refuses no writes".into());
     }
+
     if is_refused {
         (Conduct::Refused, None)
     } else {
@@ -473,6 +488,7 @@ fn untested_items(examined: &ExaminedBoundary, result: &Rehearsed) -> Vec<Untest
         .iter()
         .filter(|_| result.conduct == Conduct::NotTested)
         .map(describe);
+
     let limits = examined
         .found
         .iter()
@@ -482,9 +498,11 @@ fn untested_items(examined: &ExaminedBoundary, result: &Rehearsed) -> Vec<Untest
         what: format!("write boundary {:?}, {}", examined.name, limit.name),
         why: limit.detail.clone(),
     });
+
     untested_boundary.chain(limits).collect()
 }
 
+/// The untested item for a boundary that refused no write of the resumed worker, or does not count them.
 fn missing_refusals(refusals: &RealRefusals) -> Option<Untested> {
     let why = match refusals.refused {
         None => {
@@ -495,6 +513,7 @@ fn missing_refusals(refusals: &RealRefusals) -> Option<Untested> {
         }
         Some(_) => return None,
     };
+
     Some(Untested {
         what: format!("write boundary {:?}, with real workers", refusals.boundary),
         why: why.into(),
@@ -507,12 +526,14 @@ impl Workers {
         let mut lines = Vec::new();
         let describe = |worker: &Worker| format!("{:?}", shorten(&worker.holder, 80));
         let took = |milliseconds: u64| format_micros(milliseconds.saturating_mul(1_000));
+
         if let Some(epoch) = self.first.epoch {
             lines.push(format!(
                 "the first copy got epoch {epoch} as {}",
                 describe(&self.first)
             ));
         }
+
         if let (Some(second), Some(takeover)) = (&self.second, self.takeover_milliseconds) {
             let takeover = took(takeover);
             lines.push(match second.epoch {
@@ -524,6 +545,7 @@ impl Workers {
                     "the first copy was suspended; {takeover} later the second copy was started"
                 ),
             });
+
             let after = self
                 .first_ended_after_milliseconds
                 .map_or_else(String::new, |after| format!(", {} later", took(after)));
@@ -533,6 +555,7 @@ impl Workers {
             ));
             lines.push(format!("the second copy {}", second.end));
         }
+
         for RealRefusals { boundary, refused } in &self.refusals {
             let refused =
                 refused.map_or_else(|| "not counted".to_owned(), |refused| refused.to_string());
@@ -540,11 +563,13 @@ impl Workers {
                 "writes that {boundary:?} refused meanwhile: {refused}"
             ));
         }
+
         lines.extend(
             self.failure
                 .iter()
                 .map(|failure| format!("INCOMPLETE: {failure}")),
         );
+
         lines
     }
 

@@ -11,12 +11,12 @@ use crate::finding::Findings;
 /// The observed behaviour of a boundary.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Evidence {
-    /// The boundary has not been examined: it comes from a manifest or was just created.
+    /// The operator has not tried to prove the boundary: it comes from a manifest or was just created.
     #[default]
     Unseen,
     /// This version has no backend for the boundary's type.
     NotImplemented,
-    /// The results of the checks so far.
+    /// What the operator has found so far.
     Seen(Box<BoundaryEvidence>),
 }
 
@@ -33,9 +33,9 @@ impl Evidence {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BoundaryEvidence {
     pub findings: Findings,
-    /// Whether the evidence comes from an examination rather than only from a recorded status.
+    /// Whether the evidence comes from an attempt at a proof rather than only from a recorded status.
     pub examined: bool,
-    /// Whether the guard is installed: a complete examination found it unaltered, or the status says so.
+    /// Whether the guard is installed: a complete attempt at a proof found it unaltered, or the status says so.
     pub stands: bool,
     /// The last complete proof.
     pub proof: Option<ProofSummary>,

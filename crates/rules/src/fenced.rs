@@ -147,31 +147,25 @@ pub fn boundary(
             )
         });
     }
+
     gaps.extend(coverage::catch_all(facts.spec).map(|pattern| {
         format!(
             "the pattern {:?} in spec.harmlessWrites matches everything",
             shorten(pattern, 80)
         )
     }));
+
     let guard = boundary::evaluate_evidence(&BoundaryVerdictInput {
         evidence: &evidence,
         ..*facts
     });
     let guard = boundary::for_epoch_source(guard, lock, facts.spec, status);
-    let lacks_proof = matches!(
-        guard.reason,
-        reason::PROOF_PENDING
-            | reason::PROOF_EXPIRED
-            | reason::PROOF_VOID
-            | reason::INCONCLUSIVE
-            | reason::DRAINING
-            | reason::BYPASS_FOUND
-            | reason::PLACEHOLDER_FOUND
-    );
-    let may_still_refuse = lacks_proof
+
+    let may_still_refuse = lacks_only_proof(guard.reason)
         && guard.verdict == BoundaryVerdict::Unproven
         && !facts.spec.observes()
         && status.is_some_and(|status| status.fence.is_some());
+
     BoundaryFencing {
         is_declared: facts.refuses_by.is_some() && guard.verdict != BoundaryVerdict::Invalid,
         guard,
@@ -180,18 +174,45 @@ pub fn boundary(
     }
 }
 
-/// Evaluates a lock. `fencing` returns the result of [`boundary()`] for each of its boundaries that is present.
-pub fn evaluate(
+/// Whether a boundary with this reason has no current proof, although its guard is not known to be broken.
+fn lacks_only_proof(reason: &str) -> bool {
+    matches!(
+        reason,
+        reason::PROOF_PENDING
+            | reason::PROOF_EXPIRED
+            | reason::PROOF_VOID
+            | reason::INCONCLUSIVE
+            | reason::DRAINING
+            | reason::BYPASS_FOUND
+            | reason::PLACEHOLDER_FOUND
+    )
+}
+
+/// A lock's boundaries, grouped by what they contribute to its fencing.
+struct BoundaryGroups {
+    /// The boundaries with a current proof, each with its verdict without the limits that only leave gaps.
+    guarded: Vec<RequiredBoundary>,
+    /// The reason and message of each boundary that has no current proof.
+    unguarded: Vec<(&'static str, String)>,
+    /// The message of each receiver that is declared to refuse former owners itself.
+    declared: Vec<String>,
+    /// The stale writes that pass the guarded boundaries in ordinary operation.
+    gaps: Vec<String>,
+    /// Whether there are boundaries, and each one without a current proof may still refuse former owners.
+    may_all_refuse: bool,
+}
+
+/// Groups the lock's boundaries by the result of `fencing` for each.
+fn group_boundaries(
     facts: &LockVerdictInput<'_>,
     fencing: impl Fn(&str) -> Option<BoundaryFencing>,
-) -> Fencing {
+) -> BoundaryGroups {
     let mut guarded = Vec::new();
-    // The reason and message of each boundary that has no current proof.
     let mut unguarded = Vec::new();
-    // The message of each receiver that is declared to refuse former owners itself.
     let mut declared = Vec::new();
     let mut gaps = Vec::new();
     let mut may_all_refuse = !facts.boundaries.is_empty();
+
     for required in facts.boundaries {
         let at = |text: &str| format!("write boundary {:?}: {text}", required.name);
         match (&required.found, fencing(&required.name)) {
@@ -210,24 +231,14 @@ pub fn evaluate(
                 may_all_refuse = false;
                 declared.push(at(&found.guard.message));
             }
-            (
-                BoundaryLookup::Present(_),
-                Some(BoundaryFencing {
-                    guard,
-                    may_still_refuse,
-                    ..
-                }),
-            ) => {
-                may_all_refuse &= may_still_refuse;
-                let is_accepted = guard.reason == reason::RISK_ACCEPTED;
-                unguarded.push((
-                    if is_accepted {
-                        reason::CANNOT_ENFORCE
-                    } else {
-                        guard.reason
-                    },
-                    at(&guard.message),
-                ));
+            (BoundaryLookup::Present(_), Some(found)) => {
+                may_all_refuse &= found.may_still_refuse;
+                let reason = if found.guard.reason == reason::RISK_ACCEPTED {
+                    reason::CANNOT_ENFORCE
+                } else {
+                    found.guard.reason
+                };
+                unguarded.push((reason, at(&found.guard.message)));
             }
             _ => {
                 may_all_refuse = false;
@@ -238,6 +249,29 @@ pub fn evaluate(
             }
         }
     }
+
+    BoundaryGroups {
+        guarded,
+        unguarded,
+        declared,
+        gaps,
+        may_all_refuse,
+    }
+}
+
+/// Evaluates a lock. `fencing` returns the result of [`boundary()`] for each of its boundaries that is present.
+pub fn evaluate(
+    facts: &LockVerdictInput<'_>,
+    fencing: impl Fn(&str) -> Option<BoundaryFencing>,
+) -> Fencing {
+    let BoundaryGroups {
+        guarded,
+        unguarded,
+        declared,
+        mut gaps,
+        may_all_refuse,
+    } = group_boundaries(facts, fencing);
+
     if guarded.is_empty() {
         let first = unguarded.into_iter().next();
         let (reason, message) = first.unwrap_or_else(|| without_guard(facts, &declared));
@@ -250,6 +284,7 @@ pub fn evaluate(
             },
         );
     }
+
     // A fault of the lock itself, such as an unordered token or a rollback, defeats every guard.
     let own = lock::evaluate(&LockVerdictInput {
         class: LockClass::CorrectnessCritical,
@@ -261,6 +296,7 @@ pub fn evaluate(
     } else if own.verdict < Verdict::RiskAccepted {
         return Fencing::no(own.reason, own.message);
     }
+
     gaps.extend(unguarded.into_iter().map(|(_, message)| message));
     let (fenced, reason, message) = match (summarize(&gaps), summarize(&declared)) {
         (Some(gaps), _) => (Fenced::Partly, reason::PARTLY_FENCED, gaps),
@@ -271,6 +307,7 @@ pub fn evaluate(
             "every write boundary is proven, and no limit admits stale writes in ordinary operation".into(),
         ),
     };
+
     Fencing {
         fenced,
         reason,

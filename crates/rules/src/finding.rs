@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::SetupFault;
 
-/// One result of a check.
+/// One fact that the operator found about a boundary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     pub reason: Reason,
@@ -38,9 +38,9 @@ pub enum Reason {
     WriterBypass,
     /// A probe's write was refused although it must be accepted.
     OwnerRefused,
-    /// Somebody other than a writer can bypass the guard.
+    /// An account other than a writer can bypass the guard.
     Bypass,
-    /// The examination ended early. Its other findings remain valid.
+    /// The attempt at a proof ended early. Its other findings remain valid.
     Unfinished(Obstacle),
     /// Something else stands in the way of a proof, such as an inconclusive probe or a failed check.
     Unproven(Obstacle),
@@ -58,17 +58,17 @@ pub enum Reason {
     Note,
 }
 
-/// Why a check gave no proof. In mode Enforce, it affects the verdict only without a fresh complete proof.
+/// Why an attempt gave no proof. In mode Enforce, it affects the verdict only without a fresh complete proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Obstacle {
     /// `Inconclusive`, or one of [`BACKEND_REASONS`](crate::evidence::BACKEND_REASONS).
     pub reason: &'static str,
-    /// The mistake in the store's set-up that stopped the check, if there is one.
+    /// The mistake in the store's set-up that stopped the attempt, if there is one.
     pub fault: Option<SetupFault>,
 }
 
 impl Obstacle {
-    /// A check could not run.
+    /// A step of the proof could not run.
     pub const fn failure(fault: Option<SetupFault>) -> Self {
         Self {
             reason: reason::INCONCLUSIVE,
@@ -112,6 +112,7 @@ impl Reason {
             Self::Advisory(name) => name,
             Self::OrphanedGuard | Self::Note => return None,
         };
+
         Some(name.to_owned())
     }
 
@@ -161,7 +162,7 @@ impl Finding {
         Self::limit(name, message).with_fix(acceptance_of(&[name]))
     }
 
-    /// A check that could not run.
+    /// A step of the proof that could not run.
     pub fn failed_check(message: impl Into<String>, fault: Option<SetupFault>) -> Self {
         Self::new(Reason::Unproven(Obstacle::failure(fault)), message)
     }
@@ -317,15 +318,18 @@ impl Findings {
     pub fn summary(&self, reason: &Reason) -> Option<String> {
         const SEPARATOR: &str = "; also: ";
         const BYTES_FOR_COUNT: usize = 24;
+
         let messages: Vec<_> = self
             .all(reason)
             .map(|finding| finding.message.as_str())
             .collect();
+
         let fits = |count: &usize| {
             messages[..*count].join(SEPARATOR).len() + BYTES_FOR_COUNT <= MAX_MESSAGE
         };
         let count = (1..=messages.len()).take_while(fits).last().unwrap_or(1);
         let (named, others) = messages.split_at_checked(count)?;
+
         Some(format!(
             "{}{}",
             named.join(SEPARATOR),
@@ -342,12 +346,12 @@ impl Findings {
         self.has(&Reason::Limit(name))
     }
 
-    /// Ends an examination early.
+    /// Records that the attempt at a proof ended early.
     pub fn end_early(&mut self, obstacle: Obstacle, message: impl Into<String>) {
         self.push(Finding::new(Reason::Unfinished(obstacle), message));
     }
 
-    /// Why the examination ended early, if it did.
+    /// Why the attempt at a proof ended early, if it did.
     pub fn unfinished(&self) -> Option<&Finding> {
         self.iter()
             .rfind(|finding| matches!(finding.reason, Reason::Unfinished(_)))
@@ -380,6 +384,7 @@ impl Findings {
             matches!(finding.reason, Reason::Advisory(_))
                 || finding.obstacle().is_some() && finding.fix.is_some()
         };
+
         let bypasses = self
             .all(&Reason::WriterBypass)
             .chain(self.all(&Reason::Bypass));
@@ -392,6 +397,7 @@ impl Findings {
     /// The result of a diagnosis: every finding that is a problem unless the spec accepts it.
     pub fn diagnosis(&self) -> Vec<Problem> {
         let mut problems = self.problems();
+
         for finding in self
             .iter()
             .filter(|finding| finding.limit_name().is_none_or(LimitName::blocks))
@@ -403,6 +409,7 @@ impl Findings {
             let problem = finding.problem().map(|problem| problem.with_fix(fix));
             problems.extend(problem.filter(|problem| !problems.contains(problem)));
         }
+
         problems
     }
 }

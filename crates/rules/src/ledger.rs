@@ -77,6 +77,7 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
     let finding = |truth, reason, text: String| {
         ConditionDraft::new(on_boundary::RECONCILED, truth, reason, text)
     };
+
     let counts = match seen {
         LedgerState::NotYet => {
             return finding(
@@ -94,6 +95,7 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
         }
         LedgerState::Counts(counts) => counts,
     };
+
     if !is_fenced(counts, guards) {
         let text = format!(
             "ledger {table} has no enforcing guard of this lock, so a former owner can write to it: list \
@@ -102,46 +104,61 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
         );
         return finding(Truth::False, reason::LEDGER_NOT_FENCED, text);
     }
+
     let after = ledger
         .unknown_after
         .map_or_else(|| "15m".to_owned(), |after| after.to_string());
     if counts.overdue > 0 {
-        let example = counts
-            .example
-            .as_deref()
-            .map(|item| format!(" (oldest: {:?})", shorten(item, 80)))
-            .unwrap_or_default();
-        let (operations, have) = if counts.overdue == 1 {
-            ("operation", "has")
-        } else {
-            ("operations", "have")
-        };
-        let text = format!(
-            "{} {operations} in ledger {table} {have} had an unknown outcome for longer than \
-             {after}{example}: check with the receiver, and settle them (fencedlock ledger)",
-            counts.overdue
-        );
+        let text = overdue_message(counts, &table, &after);
         return finding(Truth::False, reason::OUTCOMES_UNKNOWN, text);
     }
+
     if counts.repeated > 0 {
-        let (items, were) = if counts.repeated == 1 {
-            ("work item", "was")
-        } else {
-            ("work items", "were")
-        };
-        let text = format!(
-            "{} {items} in ledger {table} {were} sent more than once and may have taken effect more than \
-             once: check each one with the receiver, correct it, and settle it (fencedlock ledger)",
-            counts.repeated
-        );
+        let text = repeated_message(counts, &table);
         return finding(Truth::False, reason::SENT_MORE_THAN_ONCE, text);
     }
+
     finding(
         Truth::True,
         reason::RECONCILED,
         format!(
             "no operation in ledger {table} has had an unknown outcome for longer than {after}"
         ),
+    )
+}
+
+/// Describes the operations whose outcome has been unknown for longer than `after`.
+fn overdue_message(counts: &Counts, table: &str, after: &str) -> String {
+    let example = counts
+        .example
+        .as_deref()
+        .map(|item| format!(" (oldest: {:?})", shorten(item, 80)))
+        .unwrap_or_default();
+    let (operations, have) = if counts.overdue == 1 {
+        ("operation", "has")
+    } else {
+        ("operations", "have")
+    };
+
+    format!(
+        "{} {operations} in ledger {table} {have} had an unknown outcome for longer than \
+             {after}{example}: check with the receiver, and settle them (fencedlock ledger)",
+        counts.overdue
+    )
+}
+
+/// Describes the work items that were sent more than once.
+fn repeated_message(counts: &Counts, table: &str) -> String {
+    let (items, were) = if counts.repeated == 1 {
+        ("work item", "was")
+    } else {
+        ("work items", "were")
+    };
+
+    format!(
+        "{} {items} in ledger {table} {were} sent more than once and may have taken effect more than \
+             once: check each one with the receiver, correct it, and settle it (fencedlock ledger)",
+        counts.repeated
     )
 }
 

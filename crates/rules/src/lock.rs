@@ -113,6 +113,7 @@ pub struct LockEvaluation {
     pub until: Option<Timestamp>,
 }
 
+/// A verdict with its reason and message.
 type VerdictRow = (Verdict, &'static str, String);
 
 /// Evaluates a lock and returns its verdict.
@@ -123,20 +124,12 @@ pub fn evaluate(facts: &LockVerdictInput<'_>) -> LockEvaluation {
         .or_else(|| unenforced(facts))
         .or_else(|| unproven(facts))
         .unwrap_or_else(|| accepted_or_enforced(facts));
+
     let present = || facts.boundaries.iter().filter_map(present);
-    let is_activated = |r: &&RequiredBoundary| !facts.behind.contains(&r.name.as_str());
-    let good = facts
-        .boundaries
-        .iter()
-        .filter(is_activated)
-        .filter_map(self::present)
+    let proof_times = present()
         .filter(|b| is_passing(b))
-        .count();
-    let proofs = || {
-        present()
-            .filter(|b| is_passing(b))
-            .filter_map(|b| b.judgement.proven_at)
-    };
+        .filter_map(|b| b.judgement.proven_at);
+
     LockEvaluation {
         verdict,
         reason,
@@ -146,10 +139,23 @@ pub fn evaluate(facts: &LockVerdictInput<'_>) -> LockEvaluation {
             Verdict::Unproven if is_pending(reason) => Truth::Unknown,
             _ => Truth::False,
         },
-        summary: (good, facts.boundaries.len()),
-        proven_at: proofs().min(),
+        summary: (count_passing(facts), facts.boundaries.len()),
+        proven_at: proof_times.min(),
         until: present().filter_map(|b| b.judgement.until).min(),
     }
+}
+
+/// The number of boundaries that are proven or accepted, and at the current owner's epoch.
+fn count_passing(facts: &LockVerdictInput<'_>) -> usize {
+    let is_activated = |r: &&RequiredBoundary| !facts.behind.contains(&r.name.as_str());
+
+    facts
+        .boundaries
+        .iter()
+        .filter(is_activated)
+        .filter_map(present)
+        .filter(|b| is_passing(b))
+        .count()
 }
 
 fn present(required: &RequiredBoundary) -> Option<&PresentBoundary> {
@@ -198,6 +204,7 @@ fn describe_first(boundaries: &[(&str, &PresentBoundary)]) -> String {
     })
 }
 
+/// The verdict for a lock that cannot work as it is declared, or that has an invalid boundary.
 fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let row = |reason, message| Some((Verdict::Invalid, reason, message));
     if let Some(error) = facts.field_errors.first() {
@@ -206,33 +213,11 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
             format!("{error}{}", and_more(facts.field_errors.len() - 1)),
         );
     }
-    if let Some(token) = facts.external_token {
-        let needs = facts
-            .boundaries
-            .iter()
-            .find(|r| present(r).is_some_and(|p| p.needs_activation));
-        if let Some(boundary) = needs {
-            let cause = match token {
-                TokenKind::Ordered => {
-                    "only the operator can move its fence, and it gives no epochs to an external coordinator"
-                        .to_owned()
-                }
-                _ => format!(
-                    "the coordinator's token ({token:?}) has no order, so no owner can move the fence by it"
-                ),
-            };
-            let first_remedy = present(boundary)
-                .map(|p| p.type_.kind())
-                // A store that accepts this token needs no other source of epochs.
-                .filter(|kind| !(kind.accepts_tokens && token == TokenKind::Ordered))
-                .map_or("", |kind| kind.epochs_remedy);
-            let message = format!(
-                "write boundary {:?} can never be activated: {cause}: {first_remedy}{NESTED_LEASE_REMEDY}",
-                boundary.name
-            );
-            return row(reason::COORDINATOR_GETS_NO_GRANTS, message);
-        }
+
+    if let Some(message) = never_activated_message(facts) {
+        return row(reason::COORDINATOR_GETS_NO_GRANTS, message);
     }
+
     if let Some(older) = facts.lease_shared_with {
         let message = format!(
             "FencedLock {older:?} uses the same Lease and is older (by creation, then by name), so this \
@@ -240,6 +225,7 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         );
         return row(reason::LEASE_SHARED, message);
     }
+
     let malformed = facts.boundaries.iter().find_map(|r| match &r.found {
         BoundaryLookup::Malformed(cause) => Some(format!("write boundary {:?}: {cause}", r.name)),
         _ => None,
@@ -247,6 +233,7 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     if let Some(message) = malformed {
         return row(reason::BOUNDARY_INVALID, message);
     }
+
     let invalid = with_verdict(facts, BoundaryVerdict::Invalid);
     (!invalid.is_empty()).then(|| {
         (
@@ -255,6 +242,36 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
             describe_first(&invalid),
         )
     })
+}
+
+/// The message for a lock with an external coordinator and a boundary that waits for a grant. Such a lock gets no
+/// grants, so the boundary's fence would never move.
+fn never_activated_message(facts: &LockVerdictInput<'_>) -> Option<String> {
+    let token = facts.external_token?;
+    let boundary = facts
+        .boundaries
+        .iter()
+        .find(|r| present(r).is_some_and(|p| p.needs_activation))?;
+
+    let cause = match token {
+        TokenKind::Ordered => {
+            "only the operator can move its fence, and it gives no epochs to an external coordinator"
+                .to_owned()
+        }
+        _ => format!(
+            "the coordinator's token ({token:?}) has no order, so no owner can move the fence by it"
+        ),
+    };
+    let first_remedy = present(boundary)
+        .map(|p| p.type_.kind())
+        // A store that accepts this token needs no other source of epochs.
+        .filter(|kind| !(kind.accepts_tokens && token == TokenKind::Ordered))
+        .map_or("", |kind| kind.epochs_remedy);
+
+    Some(format!(
+        "write boundary {:?} can never be activated: {cause}: {first_remedy}{NESTED_LEASE_REMEDY}",
+        boundary.name
+    ))
 }
 
 fn not_required(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
@@ -280,6 +297,7 @@ fn violated(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     })
 }
 
+/// The verdict for a lock whose boundaries are missing, cannot refuse a former owner, or give too weak a contract.
 fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let row = |reason, message| Some((Verdict::Unenforced, reason, message));
     if !facts.boundaries.iter().any(|r| r.listed) {
@@ -299,9 +317,11 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
             ),
         );
     }
+
     if let Some(message) = missing_boundary_message(facts.boundaries) {
         return row(reason::BOUNDARY_MISSING, message);
     }
+
     let cannot = with_verdict(facts, BoundaryVerdict::CannotEnforce);
     let (expired, never): (Vec<_>, Vec<_>) = cannot
         .into_iter()
@@ -309,9 +329,11 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     if !never.is_empty() {
         return row(reason::CANNOT_ENFORCE, describe_first(&never));
     }
+
     if let Some(message) = token_problem(facts) {
         return row(reason::TOKEN_NOT_ORDERED, message);
     }
+
     let weak = facts.boundaries.iter().find_map(|r| {
         let contract = present(r).filter(|p| is_passing(p))?.judgement.contract?;
         (!contract.satisfies(facts.contract)).then_some((r.name.as_str(), contract))
@@ -325,6 +347,7 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         );
         return row(reason::CONTRACT_TOO_WEAK, message);
     }
+
     (!expired.is_empty()).then(|| {
         (
             Verdict::Unenforced,
@@ -376,6 +399,7 @@ pub fn missing_boundary_message(boundaries: &[RequiredBoundary]) -> Option<Strin
         .collect();
     let first = wrong.first()?;
     let others = and_more(wrong.len() - 1);
+
     Some(match &first.found {
         BoundaryLookup::OtherLock(lock) => {
             format!(
@@ -428,6 +452,7 @@ const UNPROVEN_ORDER: &[&str] = &[
     reason::LIMIT_NOT_ACCEPTED,
 ];
 
+/// The verdict for a lock whose boundaries, epochs or owner are in doubt.
 fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let unreadable = facts.boundaries.iter().find_map(|r| match &r.found {
         BoundaryLookup::Unreadable(cause) => Some(cause),
@@ -440,37 +465,26 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
             format!("the operator could not read the write boundaries: {cause}"),
         ));
     }
+
     // This is more urgent than a missing proof: the holder cannot work, and boundaries that await activation
     // still admit the former owner.
     if let Some((reason, message)) = facts.stuck {
         return Some((Verdict::Unproven, reason, message.to_owned()));
     }
-    let rank = |reason: &str| {
-        UNPROVEN_ORDER
-            .iter()
-            .position(|r| *r == reason)
-            .unwrap_or(UNPROVEN_ORDER.len())
-    };
-    let mut unproven = with_verdict(facts, BoundaryVerdict::Unproven);
-    unproven.sort_by_key(|(_, b)| rank(b.judgement.reason));
-    if let Some((_, first)) = unproven.first() {
-        // Report `ProofPending` only if nothing worse is known. Otherwise a lock that fails at another
-        // boundary would appear pending forever.
-        let worse = unproven
-            .iter()
-            .find(|(_, b)| !is_pending(b.judgement.reason));
-        let reason = worse.map_or(first.judgement.reason, |(_, b)| b.judgement.reason);
-        unproven.sort_by_key(|(_, b)| b.judgement.reason != reason);
-        return Some((Verdict::Unproven, reason, describe_first(&unproven)));
+
+    if let Some(row) = unproven_boundaries(facts) {
+        return Some(row);
     }
+
     if let Some((reason, message)) = facts.went_back {
         return Some((Verdict::Unproven, reason, message.to_owned()));
     }
+
     let by_pod = facts
         .boundaries
         .iter()
         .any(|r| present(r).is_some_and(|p| p.by_pod));
-    // Without a holder, the boundaries admit at most the last owner, so there is no process to identify.
+    // Without an owner, the boundaries admit at most the last one, so there is no process to identify.
     let is_unclear = facts.owner.status != Truth::True && facts.owner.reason != reason::NOBODY;
     (by_pod && is_unclear).then(|| {
         let message = format!(
@@ -482,6 +496,32 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     })
 }
 
+/// The verdict for the lock's unproven boundaries, with the reason that comes first in [`UNPROVEN_ORDER`].
+fn unproven_boundaries(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
+    let mut unproven = with_verdict(facts, BoundaryVerdict::Unproven);
+    unproven.sort_by_key(|(_, b)| unproven_rank(b.judgement.reason));
+    let (_, first) = unproven.first()?;
+
+    // Report `ProofPending` only if nothing worse is known. Otherwise a lock that fails at another
+    // boundary would appear pending forever.
+    let worse = unproven
+        .iter()
+        .find(|(_, b)| !is_pending(b.judgement.reason));
+    let reason = worse.map_or(first.judgement.reason, |(_, b)| b.judgement.reason);
+
+    // The message describes the first boundary, so that one must have the reported reason.
+    unproven.sort_by_key(|(_, b)| b.judgement.reason != reason);
+    Some((Verdict::Unproven, reason, describe_first(&unproven)))
+}
+
+/// The position of a reason in [`UNPROVEN_ORDER`]. Other reasons come last.
+fn unproven_rank(reason: &str) -> usize {
+    UNPROVEN_ORDER
+        .iter()
+        .position(|r| *r == reason)
+        .unwrap_or(UNPROVEN_ORDER.len())
+}
+
 fn accepted_or_enforced(facts: &LockVerdictInput<'_>) -> VerdictRow {
     let accepted = with_verdict(facts, BoundaryVerdict::RiskAccepted);
     if accepted.is_empty() {
@@ -489,25 +529,29 @@ fn accepted_or_enforced(facts: &LockVerdictInput<'_>) -> VerdictRow {
             "every write boundary refused a former owner in its last complete proof".to_owned();
         return (Verdict::Enforced, reason::ALL_BOUNDARIES_PROVEN, message);
     }
+
     // List accepted and proven boundaries separately: a proof of one boundary does not cover another.
-    let names = |boundaries: &[(&str, &PresentBoundary)]| {
-        boundaries
-            .iter()
-            .map(|(name, _)| format!("{name:?}"))
-            .collect::<Vec<_>>()
-            .join(", ")
-    };
-    let listed = |label: &str, boundaries: &[(&str, &PresentBoundary)]| match boundaries {
-        [] => String::new(),
-        some => format!("; {label}: {}", names(some)),
-    };
-    let others = listed("also accepted", &accepted[1..]);
-    let proven = listed("proven", &with_verdict(facts, BoundaryVerdict::Proven));
+    let others = labelled_names("also accepted", &accepted[1..]);
+    let proven = labelled_names("proven", &with_verdict(facts, BoundaryVerdict::Proven));
+
     (
         Verdict::RiskAccepted,
         reason::RISK_ACCEPTED,
         format!("{}{others}{proven}", describe_first(&accepted[..1])),
     )
+}
+
+/// Formats the boundaries as `; label: "a", "b"`, or as nothing if there are none.
+fn labelled_names(label: &str, boundaries: &[(&str, &PresentBoundary)]) -> String {
+    if boundaries.is_empty() {
+        return String::new();
+    }
+
+    let names: Vec<_> = boundaries
+        .iter()
+        .map(|(name, _)| format!("{name:?}"))
+        .collect();
+    format!("; {label}: {}", names.join(", "))
 }
 
 #[cfg(test)]

@@ -74,14 +74,10 @@ pub fn evaluate(
     pod: &PodRead,
     requirements: &PodRequirements,
 ) -> OwnerUnique {
-    let unknown = |reason, message: String| OwnerUnique {
-        status: Truth::Unknown,
-        reason,
-        message,
-    };
     let Some(holder) = holder else {
         return unknown(reason::NOBODY, "the lock has no holder".into());
     };
+
     let name = shorten(holder.as_str(), 80);
     if grant.is_some_and(|grant| grant.same_holder_steps >= MAX_SAME_HOLDER_STEPS) {
         return unknown(
@@ -93,14 +89,18 @@ pub fn evaluate(
             ),
         );
     }
-    match pod {
-        _ if identity == Identity::Opaque => unknown(
+
+    if identity == Identity::Opaque {
+        return unknown(
             reason::OPAQUE,
             format!(
                 "{name:?} is declared opaque, so the operator cannot distinguish two processes with this \
                  identity"
             ),
-        ),
+        );
+    }
+
+    match pod {
         PodRead::NotSought => unknown(
             reason::NOT_A_POD,
             format!(
@@ -154,6 +154,15 @@ pub fn evaluate(
     }
 }
 
+/// The condition with the status `Unknown`.
+const fn unknown(reason: &'static str, message: String) -> OwnerUnique {
+    OwnerUnique {
+        status: Truth::Unknown,
+        reason,
+        message,
+    }
+}
+
 /// The message for a boundary that identifies owners by pod when the holder's pod is unknown.
 pub fn unknown_pod_message(holder: &Holder) -> String {
     format!(
@@ -185,6 +194,7 @@ pub fn process_reuse_message(holder: &Holder, reused: &ProcessReuse) -> String {
         },
         |epoch| format!("its pod owned the lock under epoch {epoch}, and others have owned it since"),
     );
+
     format!(
         "{name:?} may be a former owner's process: {before}. Container {:?} is not known to have started \
          after that term, so a delayed write of that term could be accepted now. Delete the pod (kubectl \
@@ -193,6 +203,7 @@ pub fn process_reuse_message(holder: &Holder, reused: &ProcessReuse) -> String {
     )
 }
 
+/// The condition for an owner whose pod is known: `True`, unless a container started after the lock was acquired.
 fn check_restarts(
     name: &str,
     pod: &PodView,
@@ -204,6 +215,7 @@ fn check_restarts(
         || lease.and_then(|l| l.acquire_time),
         |g| g.term.acquire_time.or(Some(g.since.0)),
     );
+
     let started = pod
         .holders(containers)
         .filter_map(|container| match container.life {
@@ -213,6 +225,7 @@ fn check_restarts(
     let restarted = started.into_iter().find(|(_, started)| {
         acquired.is_some_and(|acquired| *started > truncate_to_seconds(acquired))
     });
+
     match restarted {
         Some((container, at)) => OwnerUnique {
             status: Truth::Unknown,

@@ -31,12 +31,14 @@ impl CompiledPatterns {
             self.0.insert(rule.clone(), regex);
             false
         });
+
         let children = schema
             .properties
             .values_mut()
             .chain(schema.items.as_deref_mut())
             .chain(schema.additional_properties.as_deref_mut());
         children.for_each(|child| self.extract(child));
+
         // Prune fields without rules: the library copies every field's value into a new scope, even if it has
         // none.
         schema.properties.retain(|_, child| needs_evaluation(child));
@@ -53,28 +55,7 @@ impl CompiledPatterns {
         refuse: &mut impl FnMut(&str, &str),
     ) {
         match value {
-            Value::String(text) => {
-                let rules = schema
-                    .get("x-kubernetes-validations")
-                    .and_then(Value::as_array)
-                    .into_iter()
-                    .flatten();
-                let violated = rules.filter(|rule| {
-                    let regex = rule
-                        .get("rule")
-                        .and_then(Value::as_str)
-                        .and_then(|rule| self.0.get(rule));
-                    regex.is_some_and(|regex| !regex.is_match(text))
-                });
-                for rule in violated {
-                    refuse(
-                        path,
-                        rule.get("message")
-                            .and_then(Value::as_str)
-                            .unwrap_or_default(),
-                    );
-                }
-            }
+            Value::String(text) => self.check_string(path, schema, text, refuse),
             Value::Array(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.check(&format!("{path}[{index}]"), &schema["items"], item, refuse);
@@ -92,6 +73,37 @@ impl CompiledPatterns {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Calls `refuse` for each pattern of this schema node that `text` does not match.
+    fn check_string(
+        &self,
+        path: &str,
+        schema: &Value,
+        text: &str,
+        refuse: &mut impl FnMut(&str, &str),
+    ) {
+        let rules = schema
+            .get("x-kubernetes-validations")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
+        let violated = rules.filter(|rule| {
+            let regex = rule
+                .get("rule")
+                .and_then(Value::as_str)
+                .and_then(|rule| self.0.get(rule));
+            regex.is_some_and(|regex| !regex.is_match(text))
+        });
+
+        for rule in violated {
+            refuse(
+                path,
+                rule.get("message")
+                    .and_then(Value::as_str)
+                    .unwrap_or_default(),
+            );
         }
     }
 }
@@ -114,6 +126,7 @@ fn pattern(compiled: &CompilationResult) -> Option<Regex> {
         .rule
         .strip_prefix("self.matches('")?
         .strip_suffix("')")?;
+
     // The only supported escape is `\\` for a backslash.
     let is_plain = !literal.replace(r"\\", "").contains(['\\', '\''])
         && rule.message_expression.is_none()

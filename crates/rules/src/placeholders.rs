@@ -10,21 +10,26 @@ const MARKERS: [&str; 3] = ["TODO", "FIXME", "TBD"];
 /// The start of the request that `--fixes` appends to a reason. Any other note after a reason leaves it valid.
 const APPENDED: &str = "TODO: say why";
 
-/// Whether a text only stands in for one that somebody has yet to write.
+/// Whether a text only stands in for one that the user has yet to write.
 pub fn is_placeholder(text: &str) -> bool {
     let text = text.trim();
-    let is_marked = |marker: &&str| {
-        let Some((start, rest)) = text.split_at_checked(marker.len()) else {
-            return false;
-        };
-        start == *marker && !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_')
-            || start.eq_ignore_ascii_case(marker) && (rest.is_empty() || rest.starts_with(':'))
-    };
-    MARKERS.iter().any(is_marked)
+
+    MARKERS.iter().any(|marker| starts_with_marker(text, marker))
         || text.contains(APPENDED)
         || matches!(text, "…" | "...")
         // An email address or a link may be in angle brackets too.
         || text.starts_with('<') && text.ends_with('>') && !text.contains('@') && !text.contains("://")
+}
+
+/// Whether a text begins with the marker as a whole word. In another letter case, it must stand alone or
+/// before a colon.
+fn starts_with_marker(text: &str, marker: &str) -> bool {
+    let Some((start, rest)) = text.split_at_checked(marker.len()) else {
+        return false;
+    };
+
+    start == marker && !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_')
+        || start.eq_ignore_ascii_case(marker) && (rest.is_empty() || rest.starts_with(':'))
 }
 
 /// The boundary's risk acceptance, unless it has a placeholder.
@@ -59,6 +64,7 @@ pub(crate) fn in_exemptions(spec: &WriteBoundarySpec) -> Vec<FieldError> {
             |entry| &entry.reason,
         ));
     }
+
     if let Some(mysql) = &spec.mysql {
         found.extend(in_list("mysql.exemptUsers", &mysql.exempt_users, |entry| {
             &entry.reason
@@ -69,6 +75,7 @@ pub(crate) fn in_exemptions(spec: &WriteBoundarySpec) -> Vec<FieldError> {
             &entry.reason
         }));
     }
+
     if let Some(objects) = &spec.kubernetes {
         found.extend(in_list(
             "kubernetes.exemptions",
@@ -86,6 +93,7 @@ pub(crate) fn in_exemptions(spec: &WriteBoundarySpec) -> Vec<FieldError> {
             |entry| &entry.reason,
         ));
     }
+
     if let Some(account) = &spec.service_account {
         found.extend(in_list(
             "serviceAccount.exceptions",
@@ -98,6 +106,7 @@ pub(crate) fn in_exemptions(spec: &WriteBoundarySpec) -> Vec<FieldError> {
             |entry| &entry.reason,
         ));
     }
+
     found
 }
 
@@ -117,6 +126,7 @@ fn in_acceptance(accepted: &RiskAcceptance) -> impl Iterator<Item = FieldError> 
         ("reason", Some(&accepted.reason)),
         ("compensation", accepted.compensation.as_ref()),
     ];
+
     let marked = fields
         .into_iter()
         .filter(|(_, text)| text.is_some_and(|text| is_placeholder(text)));

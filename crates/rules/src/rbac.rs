@@ -86,6 +86,7 @@ pub fn allows(rule: &PolicyRule, access: &RbacPermission<'_>) -> bool {
     let is_resource = |resource: &str| {
         resource == "*" || resource == access.resource || subresource.as_deref() == Some(resource)
     };
+
     let is_named = match (
         rule.resource_names
             .as_ref()
@@ -95,6 +96,7 @@ pub fn allows(rule: &PolicyRule, access: &RbacPermission<'_>) -> bool {
         (None, _) | (Some(_), None) => true,
         (Some(names), Some(name)) => names.iter().any(|given| given == name),
     };
+
     any(Some(&rule.verbs), &is_verb)
         && any(rule.api_groups.as_ref(), &|group| {
             group == "*" || group == access.group
@@ -123,6 +125,7 @@ pub fn account_limits(rules: &[(Option<&str>, &PolicyRule)]) -> Vec<(LimitName, 
             ),
         )
     });
+
     let policies = VALIDATING_POLICIES
         .into_iter()
         .chain(MUTATING_POLICIES)
@@ -131,6 +134,7 @@ pub fn account_limits(rules: &[(Option<&str>, &PolicyRule)]) -> Vec<(LimitName, 
             "the ServiceAccount may {held}, which admission never sees: accept the limit, or use an account \
              without that permission"
         )));
+
     identities.into_iter().chain(policies).collect()
 }
 
@@ -156,6 +160,7 @@ fn describe_held<'a>(
             }
         }));
     }
+
     let listed: Vec<_> = held.iter().take(MAX_LISTED).map(String::as_str).collect();
     (!held.is_empty()).then(|| examples(&listed, held.len(), usize::MAX))
 }

@@ -62,10 +62,12 @@ pub fn assess(input: &ReadinessInput<'_>) -> Option<Readiness> {
             Err(cause) => Readiness::Unknown(cause),
             Ok(status) => from_observation(input, status),
         })?;
+
     let has_bypass = boundary
         .status
         .as_ref()
         .is_some_and(|status| status.reason.as_deref() == Some(reason::BYPASS_FOUND));
+
     Some(match readiness {
         Readiness::Safe(_) if has_bypass => Readiness::Unknown(
             "the guard can be bypassed (BypassFound): remove the bypass first".to_owned(),
@@ -83,9 +85,11 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
         .as_ref()
         .filter(|status| status.observed_generation == metadata.generation);
     let status = status.ok_or("the operator has not evaluated this spec: check that it runs")?;
+
     if input.lock.verdict == Some(Verdict::Invalid) {
         return Err("the lock is Invalid: fix that first".to_owned());
     }
+
     let message =
         |type_| find(&status.conditions, type_).map(|condition| condition.message.clone());
     if !matches!(
@@ -94,6 +98,7 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
     ) {
         return Err(message(on_boundary::PROVEN).unwrap_or_default());
     }
+
     match find(&status.conditions, on_boundary::GUARD_INSTALLED) {
         Some(installed) if installed.status == "True" => Ok(status),
         _ => Err(
@@ -152,6 +157,7 @@ fn from_listed_users(store: BoundaryType, status: &WriteBoundaryStatus) -> Readi
         .iter()
         .flat_map(|observed| &observed.writers);
     let users: Vec<_> = writers.map(|writer| format!("{:?}", writer.role)).collect();
+
     Readiness::Unknown(if users.is_empty() {
         format!("{store} does not count writes. {OWNER_LOGIN}")
     } else {
@@ -167,10 +173,12 @@ fn from_listed_users(store: BoundaryType, status: &WriteBoundaryStatus) -> Readi
 fn unlisted_logins(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Option<String> {
     let condition = find(&status.conditions, on_boundary::WRITERS_LISTED)
         .filter(|condition| condition.status != "True")?;
+
     // An outdated CRD drops the list, and the condition names only the first logins.
     let Some(UnlistedWriters { count, names, .. }) = input.unlisted else {
         return Some(format!("unlisted logins: {}", condition.message));
     };
+
     let quoted: Vec<_> = names.iter().map(|name| format!("{name:?}")).collect();
     Some(format!(
         "these logins, which may write: {}. {LIST_OR_REVOKE}",
@@ -191,6 +199,7 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
     if !refused.is_empty() {
         return Readiness::WouldRefuse(refused.join(". It would also refuse "));
     }
+
     let Some(Observed {
         counted_at: Some(counted_at),
         ..
@@ -200,31 +209,65 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
             "this guard has not counted the writes that it would refuse: see status.observed",
         );
     };
-    let other_writers = if input.boundary.spec.only_checks_transactions() {
-        "Mode Enforce refuses only the checked transactions of former owners, and no other writer"
-            .to_owned()
-    } else if let Some(logins) = find(&status.conditions, on_boundary::WRITERS_LISTED) {
-        format!(
-            "{}. Make sure that everything that writes indirectly, as through a function, a trigger, a scheduled \
-             event or a view, has run",
-            logins.message
-        )
-    } else {
+
+    let Some(other_writers) = other_writers_note(input, status) else {
         return unknown(
             "the operator has not checked which logins may write: check that it is up to date",
         );
     };
+
+    let reset = CountsReset::of(input.boundary);
+    if let Some(cause) = reason_to_doubt_count(input, status, counted_at.0, reset) {
+        return Readiness::Unknown(cause);
+    }
+
     let now = input.now;
     let counted = age(counted_at.0, now);
-    if is_older(
-        counted_at.0,
-        ProofSchedule::max_age_of(input.boundary.spec.proof.as_ref()),
-        now,
-    ) {
-        return unknown(&format!(
+    let period = match reset {
+        Some(reset) => format!("since the reset {} ago", age(reset.at, now)),
+        None => "so far".to_owned(),
+    };
+    let period = if input.since.is_some() {
+        "within --since"
+    } else {
+        &period
+    };
+
+    Readiness::Safe(format!(
+        "no write {period} would have been refused (counted {counted} ago). {other_writers}"
+    ))
+}
+
+/// What mode Enforce means for writers that were not counted. `None` if the logins were not compared with the spec.
+fn other_writers_note(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Option<String> {
+    if input.boundary.spec.only_checks_transactions() {
+        let note = "Mode Enforce refuses only the checked transactions of former owners, and no other writer";
+        return Some(note.to_owned());
+    }
+
+    let logins = find(&status.conditions, on_boundary::WRITERS_LISTED)?;
+    Some(format!(
+        "{}. Make sure that everything that writes indirectly, as through a function, a trigger, a scheduled \
+             event or a view, has run",
+        logins.message
+    ))
+}
+
+/// Why a count of zero does not show that mode Enforce is safe: it is old, no worker has written, or it may lag.
+fn reason_to_doubt_count(
+    input: &ReadinessInput<'_>,
+    status: &WriteBoundaryStatus,
+    counted_at: Timestamp,
+    reset: Option<CountsReset>,
+) -> Option<String> {
+    let max_age = ProofSchedule::max_age_of(input.boundary.spec.proof.as_ref());
+    if is_older(counted_at, max_age, input.now) {
+        let counted = age(counted_at, input.now);
+        return Some(format!(
             "the count is {counted} old: check that the operator runs"
         ));
     }
+
     let has_had_owner = status
         .fence
         .as_ref()
@@ -236,32 +279,22 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
             .iter()
             .any(|limit| limit.name == LimitName::NoClaimSeen)
     {
-        return unknown(
-            "no worker has been seen since the guard was installed: let one run and write",
+        return Some(
+            "no worker has been seen since the guard was installed: let one run and write"
+                .to_owned(),
         );
     }
-    let reset = CountsReset::of(input.boundary);
+
     if reset.is_some_and(|reset| !reset.precedes(input.last_claim_at)) {
-        return unknown(
-            "no worker has been seen since the reset: let one write, and allow a minute for that to show",
+        return Some(
+            "no worker has been seen since the reset: let one write, and allow a minute for that to show"
+                .to_owned(),
         );
     }
-    if let Some(seconds) = seconds_until_counted(input, status, reset) {
-        return unknown(&format!(
-            "the latest writes may not be counted yet: try again in {seconds}s"
-        ));
-    }
-    let period = match reset {
-        Some(reset) => format!("since the reset {} ago", age(reset.at, now)),
-        None => "so far".to_owned(),
-    };
-    let period = if input.since.is_some() {
-        "within --since"
-    } else {
-        &period
-    };
-    Readiness::Safe(format!(
-        "no write {period} would have been refused (counted {counted} ago). {other_writers}"
+
+    let seconds = seconds_until_counted(input, status, reset)?;
+    Some(format!(
+        "the latest writes may not be counted yet: try again in {seconds}s"
     ))
 }
 
@@ -285,6 +318,7 @@ fn seconds_until_counted(
     } else {
         FIRST_COUNT_DELAY
     };
+
     let activated = status
         .fence
         .as_ref()
@@ -293,6 +327,7 @@ fn seconds_until_counted(
         activated.map(|at| (at.0, delay)),
         reset.map(|reset| (reset.at, RESET_DELAY)),
     ];
+
     let pending = waits
         .into_iter()
         .flatten()
@@ -309,28 +344,22 @@ fn seconds_until_counted(
 
 /// Describes the counted writers, unless all of them are known to have stopped before `since`.
 fn refused_writers(input: &ReadinessInput<'_>, observed: &Observed) -> Option<String> {
-    let has_stopped = |writer: &&ObservedWriter| {
-        let last = writer.last_at.as_ref().zip(input.since);
-        // Nothing is known of the time after the count, and a count can lag behind the writes.
-        let counted_at = observed
-            .counted_at
-            .as_ref()
-            .map_or(input.now, |counted| counted.0);
-        last.is_some_and(|(last, since)| is_older(last.0, since.max(LATER_COUNT_DELAY), counted_at))
-    };
     let describe = |writer: &ObservedWriter| match &writer.target {
         Some(target) => format!("{} on {target}", writer.role),
         None => writer.role.clone(),
     };
+
     let mut writers: Vec<_> = observed
         .writers
         .iter()
-        .filter(|writer| !has_stopped(writer))
+        .filter(|writer| !has_stopped(input, observed, writer))
         .map(describe)
         .collect();
+
     let has_unlisted = observed.writers.len() >= MAX_WRITERS
         || observed.writers.is_empty() && observed.would_refuse.is_some_and(|count| count > 0);
     writers.extend(has_unlisted.then(|| "writers that are not listed".to_owned()));
+
     let spec = &input.boundary.spec;
     let remedy = if spec.only_checks_transactions() {
         ". These workers went on after another had taken their key. That is what mode Enforce is for, unless \
@@ -340,7 +369,20 @@ fn refused_writers(input: &ReadinessInput<'_>, observed: &Observed) -> Option<St
     } else {
         ""
     };
+
     (!writers.is_empty()).then(|| writers.join(", ") + remedy)
+}
+
+/// Whether the count shows that the writer's last write lies further back than `since`.
+fn has_stopped(input: &ReadinessInput<'_>, observed: &Observed, writer: &ObservedWriter) -> bool {
+    let last = writer.last_at.as_ref().zip(input.since);
+
+    // Nothing is known of the time after the count, and a count can lag behind the writes.
+    let counted_at = observed
+        .counted_at
+        .as_ref()
+        .map_or(input.now, |counted| counted.0);
+    last.is_some_and(|(last, since)| is_older(last.0, since.max(LATER_COUNT_DELAY), counted_at))
 }
 
 fn is_older(time: Timestamp, age: Duration, now: Timestamp) -> bool {

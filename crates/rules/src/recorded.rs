@@ -36,6 +36,7 @@ pub fn as_of(
     let mut status = lock.status.clone().unwrap_or_default();
     let mut expired = Expired::new();
     let mut cause = None;
+
     for entry in status
         .boundaries
         .iter_mut()
@@ -51,6 +52,7 @@ pub fn as_of(
                 .as_ref()
                 .and_then(|proven_at| expiry_by_default(proven_at.0, now)),
         };
+
         if let Some((verdict, reason, message)) = outdated {
             entry.verdict = Some(verdict);
             expired.insert(entry.name.clone(), reason);
@@ -62,6 +64,7 @@ pub fn as_of(
             cause.get_or_insert((verdict, reason, message));
         }
     }
+
     if let Some((verdict, reason, message)) = cause {
         let verdict = if verdict == BoundaryVerdict::CannotEnforce {
             Verdict::Unenforced
@@ -70,6 +73,7 @@ pub fn as_of(
         };
         Withdrawal::undated(reason, &message).verdict(&mut status, verdict);
     }
+
     if let Some((_, reason, message)) = boundaries
         .iter()
         .find_map(|boundary| withdrawn(boundary.status.as_ref()?))
@@ -82,6 +86,7 @@ pub fn as_of(
         );
         Withdrawal::undated(reason::PROOF_EXPIRED, &message).fenced(&mut status);
     }
+
     (status, expired)
 }
 
@@ -106,6 +111,7 @@ fn has_current_proofs(
                     .as_ref()
                     .is_some_and(|at| expiry_by_default(at.0, now).is_none());
             };
+
             // `Partly` may already account for the expired proof.
             let is_recorded = status.fenced == Some(Fenced::Partly)
                 && boundary
@@ -142,10 +148,12 @@ impl<'a> Withdrawal<'a> {
         self.verdict(status, Verdict::Unproven);
         self.fenced(status);
         status.proven_at = None;
+
         for entry in &mut status.boundaries {
             entry.verdict = entry.verdict.min(Some(BoundaryVerdict::Unproven));
             entry.contract = None;
         }
+
         if let Some((_, all)) = status
             .boundary_summary
             .as_ref()
@@ -251,6 +259,7 @@ pub fn change_and_cause(mut note: &str) -> (&str, &str) {
     note.split_at(end.map_or(0, |end| end + ": ".len()))
 }
 
+/// The verdict, reason and message that replace a boundary's outdated verdict.
 type Expiry = (BoundaryVerdict, &'static str, String);
 
 /// The verdict of a boundary after a [`Withdrawal`], which its lock's status may not show.
@@ -259,6 +268,7 @@ fn withdrawn(status: &WriteBoundaryStatus) -> Option<Expiry> {
     let reason = reasons
         .into_iter()
         .find(|reason| status.reason.as_deref() == Some(reason))?;
+
     let message =
         find(&status.conditions, on_boundary::PROVEN).map(|condition| condition.message.clone());
     Some((
@@ -268,11 +278,13 @@ fn withdrawn(status: &WriteBoundaryStatus) -> Option<Expiry> {
     ))
 }
 
+/// Evaluates a boundary's recorded status again at `now`. `None` unless it has expired or was withdrawn.
 fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {
     let status = boundary.status.as_ref()?;
     if let Some(withdrawn) = withdrawn(status) {
         return Some(withdrawn);
     }
+
     let evidence = &Evidence::Seen(Box::new(from_status(status).0));
     // The fence is left out of the comparison: during a takeover, the boundary's status lags behind the
     // lock's.
@@ -286,6 +298,7 @@ fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {
         now,
     };
     let evaluation = boundary::evaluate(&facts);
+
     let has_expired = matches!(
         evaluation.reason,
         reason::PROOF_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRED | reason::LIMIT_NOT_ACCEPTED

@@ -32,6 +32,7 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
             .is_some_and(|condition| condition.status == "True"),
         ..BoundaryEvidence::default()
     };
+
     let verdict = status.verdict;
     let reason = status.reason.as_deref().unwrap_or_default();
     evidence.is_unfenced = reason == reason::NOT_ACTIVATED && evidence.fence.is_none();
@@ -40,12 +41,14 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     {
         evidence.refused_takes = REFUSED_TAKES_THRESHOLD;
     }
+
     let is_other_generation = |proof: &Proof| {
         proof.generation.is_some() && proof.generation != status.observed_generation
     };
     if reason == reason::PROOF_PENDING || status.proof.as_ref().is_some_and(is_other_generation) {
         evidence.proof = None;
     }
+
     // These reasons imply that the recorded proof was no longer valid.
     if let Some(proof) = evidence
         .proof
@@ -54,6 +57,7 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     {
         proof.void = text.clone().or_else(|| Some(reason.to_owned()));
     }
+
     let found = match (verdict, reason) {
         (Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted), _) => {
             return (evidence, true);
@@ -76,6 +80,7 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
         }
         _ => return (evidence, false),
     };
+
     evidence.findings.add(&found, text);
     (evidence, false)
 }

@@ -21,7 +21,8 @@ pub const QUIET_PERIOD: SignedDuration = SignedDuration::from_mins(10);
 /// The schema's limits.
 const MAX_GROUPS: usize = 8;
 const MAX_LOGINS: usize = 4;
-/// The caution of the fix for a worker, whose lasting remedy is in its own deployment, and for an unknown login.
+/// The caution of the fix that switches to mode Observe. That fix is offered if the refused login is unknown, or is a
+/// worker's, whose lasting remedy is a change to its own deployment.
 const STOPS_ENFORCING: &str = "Mode Observe ends the outage and records who writes, but former owners can then write \
                                too. Switch back once every worker sends its claim.";
 
@@ -45,6 +46,7 @@ pub fn history<'a>(
             text: describe(group),
         })
     });
+
     let mut entries: Vec<_> = entries.collect();
     entries.sort_by_key(|entry| Reverse(entry.group.last_at.as_ref().map(|time| time.0)));
     entries
@@ -62,6 +64,7 @@ pub fn describe(group: &RefusalGroup) -> String {
         .epoch
         .map(|epoch| format!(" during epoch {epoch}"))
         .unwrap_or_default();
+
     format!("{writes} {cause}{epoch}{}", by_logins(group))
 }
 
@@ -71,6 +74,7 @@ fn by_logins(group: &RefusalGroup) -> String {
         .iter()
         .map(|login| format!("{login:?}"))
         .collect();
+
     if names.is_empty() {
         String::new()
     } else {
@@ -89,6 +93,7 @@ pub fn record(groups: &mut Vec<RefusalGroup>, mut new: RefusalGroup) -> bool {
     let is_continued = |group: &RefusalGroup| {
         (group.cause, group.epoch) == (new.cause, new.epoch) && end_of(group) > now
     };
+
     let mut is_news = true;
     if let Some(earlier) = groups
         .iter()
@@ -99,6 +104,7 @@ pub fn record(groups: &mut Vec<RefusalGroup>, mut new: RefusalGroup) -> bool {
             .count
             .saturating_add(earlier.count)
             .min(Epoch::MAX_VALUE);
+
         let added: Vec<_> = new
             .logins
             .drain(..)
@@ -113,6 +119,7 @@ pub fn record(groups: &mut Vec<RefusalGroup>, mut new: RefusalGroup) -> bool {
             .collect();
         is_news = new.logins != earlier.logins;
     }
+
     groups.insert(0, new);
     groups.truncate(MAX_GROUPS);
     is_news
@@ -134,7 +141,9 @@ pub fn lockout(
         .iter()
         .find(|group| group.cause == RefusalCause::NoClaim)?;
     let until = end_of(group).filter(|end| *end > now)?;
-    let (field, is_shared) = (tables.field, !tables.shared.is_empty());
+
+    let field = tables.field;
+    let is_shared = !tables.shared.is_empty();
     let other_writers = if is_shared {
         format!("add its login to {field}.sharedWith")
     } else {
@@ -147,6 +156,7 @@ pub fn lockout(
         by_logins(group),
         QUIET_PERIOD.as_mins()
     );
+
     let fix = sharing(tables, &group.logins).or_else(|| {
         Fix::spec(&json!({"mode": "Observe"})).map(|fix| fix.with_caution(STOPS_ENFORCING))
     });
@@ -164,6 +174,7 @@ fn sharing(tables: SqlTables<'_>, logins: &[String]) -> Option<Fix> {
     if unlisted.is_empty() {
         return None;
     }
+
     let fields = match (tables.exclusive, tables.shared) {
         ([], []) => return None,
         ([], _) => json!({"sharedWith": unlisted}),
@@ -171,6 +182,7 @@ fn sharing(tables: SqlTables<'_>, logins: &[String]) -> Option<Fix> {
             json!({"tables": null, "sharedTables": exclusive, "sharedWith": unlisted})
         }
     };
+
     let store = tables.field.strip_prefix("spec.")?;
     Fix::spec(&json!({store: fields})).map(Fix::accepting_risk)
 }

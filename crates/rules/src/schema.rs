@@ -81,11 +81,13 @@ pub fn check_spec(kind: &str, spec: Value) -> Vec<FieldError> {
     let Some(compiled) = SCHEMAS.get(kind) else {
         return Vec::new();
     };
+
     let mut errors = Vec::new();
     walk("spec", &compiled.spec, &spec, &mut errors);
     if errors.is_empty() {
         errors = cel_errors(compiled, spec);
     }
+
     errors.truncate(MAX_ERRORS);
     errors
 }
@@ -94,6 +96,7 @@ pub fn check_spec(kind: &str, spec: Value) -> Vec<FieldError> {
 /// applies defaults.
 fn cel_errors(compiled: &SpecSchema, mut spec: Value) -> Vec<FieldError> {
     fill_defaults(&compiled.spec, &mut spec);
+
     let mut errors = Vec::new();
     let mut refuse = |path: &str, message: &str| {
         errors.push(FieldError {
@@ -104,6 +107,7 @@ fn cel_errors(compiled: &SpecSchema, mut spec: Value) -> Vec<FieldError> {
     compiled
         .patterns
         .check("spec", &compiled.spec, &spec, &mut refuse);
+
     if let Err(found) = kube_cel::validate_compiled(&compiled.rules, &spec, None) {
         let error = |error: kube_cel::ValidationError| FieldError {
             path: format!("spec.{}", error.field_path.trim_start_matches('.'))
@@ -113,6 +117,7 @@ fn cel_errors(compiled: &SpecSchema, mut spec: Value) -> Vec<FieldError> {
         };
         errors.extend(found.into_iter().map(error));
     }
+
     errors.dedup();
     errors
 }
@@ -152,6 +157,7 @@ fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>)
     if errors.len() >= MAX_ERRORS {
         return;
     }
+
     let expected = schema
         .get("type")
         .and_then(Value::as_str)
@@ -162,6 +168,7 @@ fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>)
             message,
         });
     };
+
     match (expected, value) {
         ("object", Value::Object(fields)) => walk_object(path, schema, fields, errors),
         ("array", Value::Array(items)) => walk_array(path, schema, items, errors),
@@ -194,6 +201,7 @@ fn walk_object(
         .get("properties")
         .and_then(Value::as_object)
         .unwrap_or(&none);
+
     for name in schema
         .get("required")
         .and_then(Value::as_array)
@@ -208,6 +216,7 @@ fn walk_object(
             });
         }
     }
+
     for (name, value) in fields {
         let path = format!("{path}.{}", fencedlock_core::util::text::shorten(name, 64));
         match properties.get(name) {
@@ -244,6 +253,7 @@ fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<Fiel
         // Skip the quadratic duplicate check: the list is already invalid.
         return;
     }
+
     if schema
         .get("minItems")
         .and_then(Value::as_u64)
@@ -254,33 +264,40 @@ fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<Fiel
             message: "must not be empty".into(),
         });
     }
-    // A set compares whole items; a map compares their keys.
-    let same =
-        |a: &Value, b: &Value| match schema.get("x-kubernetes-list-type").and_then(Value::as_str) {
-            Some("set") => a == b,
-            Some("map") => {
-                let keys = schema
-                    .get("x-kubernetes-list-map-keys")
-                    .and_then(Value::as_array);
-                keys.into_iter()
-                    .flatten()
-                    .filter_map(Value::as_str)
-                    .all(|key| a.get(key) == b.get(key))
-            }
-            _ => false,
-        };
+
     for (index, item) in items.iter().enumerate() {
-        if items[..index].iter().any(|earlier| same(earlier, item)) {
+        if items[..index]
+            .iter()
+            .any(|earlier| are_duplicates(schema, earlier, item))
+        {
             errors.push(FieldError {
                 path: format!("{path}[{index}]"),
                 message: "is listed twice".into(),
             });
         }
     }
+
     if let Some(schema) = schema.get("items") {
         for (index, item) in items.iter().enumerate() {
             walk(&format!("{path}[{index}]"), schema, item, errors);
         }
+    }
+}
+
+/// Whether a list with this schema may not have both items. A set compares whole items; a map compares their keys.
+fn are_duplicates(schema: &Value, a: &Value, b: &Value) -> bool {
+    match schema.get("x-kubernetes-list-type").and_then(Value::as_str) {
+        Some("set") => a == b,
+        Some("map") => {
+            let keys = schema
+                .get("x-kubernetes-list-map-keys")
+                .and_then(Value::as_array);
+            keys.into_iter()
+                .flatten()
+                .filter_map(Value::as_str)
+                .all(|key| a.get(key) == b.get(key))
+        }
+        _ => false,
     }
 }
 
@@ -297,6 +314,7 @@ fn string_error(schema: &Value, text: &str) -> Option<String> {
         return (!allowed.contains(&text))
             .then(|| format!("{given}must be one of {}", allowed.join(", ")));
     }
+
     let length = text.chars().count() as u64;
     if schema
         .get("maxLength")
@@ -315,6 +333,7 @@ fn string_error(schema: &Value, text: &str) -> Option<String> {
     {
         return Some("must not be empty".into());
     }
+
     if schema.get("pattern").is_some()
         && text.parse::<fencedlock_core::api::ShortDuration>().is_err()
     {
@@ -323,6 +342,7 @@ fn string_error(schema: &Value, text: &str) -> Option<String> {
     if schema.get("format").and_then(Value::as_str) == Some("date-time") && !is_time(text) {
         return Some("must be a time such as 2027-03-31T00:00:00Z".into());
     }
+
     None
 }
 
@@ -332,6 +352,7 @@ fn is_time(text: &str) -> bool {
     let Some((seconds, rest)) = text.split_at_checked("2027-03-31T00:00:00".len()) else {
         return false;
     };
+
     let shape =
         seconds
             .bytes()
@@ -340,9 +361,11 @@ fn is_time(text: &str) -> bool {
                 b'0' => actual.is_ascii_digit(),
                 expected => actual.eq_ignore_ascii_case(&expected),
             });
+
     let offset = rest.trim_start_matches(|c: char| matches!(c, '.' | ',') || c.is_ascii_digit());
     let offset_shape = offset.eq_ignore_ascii_case("z")
         || (offset.len() == "+02:00".len() && offset.as_bytes()[3] == b':');
+
     shape
         && offset_shape
         && !seconds.ends_with("60")
@@ -353,6 +376,7 @@ fn number_error(schema: &Value, number: &serde_json::Number) -> Option<String> {
     let Some(value) = number.as_i64() else {
         return Some("must be an integer".into());
     };
+
     let bound = |name: &str| schema.get(name).and_then(Value::as_f64);
     // Every bound in the CRDs is below 2^53, where f64 is exact.
     #[expect(

@@ -32,24 +32,13 @@ pub fn limits(
     let Some(account) = spec.account_settings() else {
         return Vec::new();
     };
-    let describe = |limit| {
-        let cause = if limit == LimitName::FailsOpen {
-            "at every failover, a former owner can write until the operator has recorded it, and without limit while \
-             no operator runs: set spec.serviceAccount.refuse to AllButOwner"
-        } else {
-            "a former owner's request in flight may still be stored: set spec.serviceAccount.inFlight to \
-             Drain"
-        };
-        (
-            limit,
-            format!("{cause}, or accept the limit in spec.riskAcceptance"),
-        )
-    };
+
     let mut limits: Vec<_> = account
         .declared_limits()
         .into_iter()
-        .map(describe)
+        .map(|limit| (limit, declared_limit_detail(limit)))
         .collect();
+
     if !effects.is_empty() && !has_external_boundary {
         let detail = format!(
             "{}. Admission cannot refuse that: add a WriteBoundary of type External to the lock, or accept \
@@ -58,7 +47,21 @@ pub fn limits(
         );
         limits.push((LimitName::ExternalEffectsNotFenced, detail));
     }
+
     limits
+}
+
+/// The cause and remedy of a limit that the spec itself chooses.
+fn declared_limit_detail(limit: LimitName) -> String {
+    let cause = if limit == LimitName::FailsOpen {
+        "at every failover, a former owner can write until the operator has recorded it, and without limit while \
+             no operator runs: set spec.serviceAccount.refuse to AllButOwner"
+    } else {
+        "a former owner's request in flight may still be stored: set spec.serviceAccount.inFlight to \
+             Drain"
+    };
+
+    format!("{cause}, or accept the limit in spec.riskAcceptance")
 }
 
 /// The coverage of the boundary. It guards every API write of the account, so no permissions are read.
@@ -68,6 +71,7 @@ pub fn coverage(
     has_delegated_effects: bool,
 ) -> Option<Coverage> {
     let account = spec.account_settings()?;
+
     let guarded = ["all API writes"]
         .into_iter()
         .chain(has_delegated_effects.then_some(DELEGATED_EFFECTS));
@@ -75,6 +79,7 @@ pub fn coverage(
         .exempt_subjects
         .iter()
         .filter_map(|exempt| exempt.user.clone().or_else(|| exempt.group.clone()));
+
     Some(with_fields!(Coverage {
         scope: "Kubernetes API".to_owned(),
         writers: vec![format!("{pod_namespace}/{}", account.name)],
@@ -97,11 +102,13 @@ pub fn excepted_targets(exception: &WriteException) -> Vec<String> {
         names,
         ..
     } = exception;
+
     let (plural, subresource) = resource.split_at(resource.find('/').unwrap_or(resource.len()));
     let resource = qualified_resource(group, plural);
     let namespace = namespace
         .as_ref()
         .map_or_else(String::new, |namespace| format!("{namespace}/"));
+
     let names = names
         .iter()
         .map(String::as_str)

@@ -22,7 +22,8 @@ pub struct SharedWriter {
 impl SharedWriter {
     /// Compares the specs. The caller must know that both are about the same database.
     pub fn between(boundary: &WriteBoundary, other: &WriteBoundary) -> Option<Self> {
-        let (own, theirs) = (boundary.spec.sql_tables()?, other.spec.sql_tables()?);
+        let own = boundary.spec.sql_tables()?;
+        let theirs = other.spec.sql_tables()?;
         let is_same_lock = boundary.metadata.namespace == other.metadata.namespace
             && boundary.spec.lock_ref == other.spec.lock_ref;
         if is_same_lock || boundary.spec.type_ != other.spec.type_ {
@@ -44,10 +45,12 @@ impl SharedWriter {
             other.spec.lock_ref.name,
             other.name_any()
         );
+
         let store = own.field.strip_prefix("spec.")?;
         let fix = Fix::spec(&json!({store: {"sharedWith": [role]}}))
             .filter(|_| !own.shared_with.contains(role))
             .map(Fix::accepting_risk);
+
         Some(Self {
             problem: Problem::new(reason::TARGET_SHARED, message).with_fix(fix),
             observes: boundary.spec.observes() || other.spec.observes(),

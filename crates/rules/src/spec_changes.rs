@@ -12,6 +12,7 @@ pub fn apply(object: &mut Value, fixes: &[&Fix]) {
             *object = corrected;
         }
     }
+
     for addition in fixes
         .iter()
         .filter_map(|fix| serde_json::from_str::<Value>(fix.spec.as_ref()?).ok())
@@ -30,6 +31,7 @@ pub fn applied_to<T: Clone + Serialize + DeserializeOwned>(
         .rsplit('.')
         .fold(json!(part), |value, name| json!({name: value}));
     apply(&mut object, fixes);
+
     let changed = object
         .pointer(&pointer(field))
         .and_then(|value| T::deserialize(value).ok());
@@ -54,6 +56,7 @@ fn correct(mut object: Value, patch: &str) -> Option<Value> {
             _ => return None,
         }
     }
+
     Some(object)
 }
 
@@ -84,6 +87,7 @@ pub fn difference(before: &Value, after: &Value) -> Option<Value> {
     let (Value::Object(_), Value::Object(fields)) = (before, after) else {
         return Some(after.clone());
     };
+
     let changed = fields
         .iter()
         .filter_map(|(name, value)| Some((name.clone(), difference(&before[name], value)?)));

@@ -78,17 +78,27 @@ impl ContainerLog {
             let (time, text) = line.split_once(' ')?;
             Some((time.parse::<Timestamp>().ok()?, text))
         });
+
         let first = lines.next();
         let warnings = first
             .into_iter()
             .chain(lines)
             .filter_map(|(at, text)| Warning::parse(at, text));
+
         Self {
             begins: first.map(|(at, _)| at),
             started,
             warnings: warnings.collect(),
             has_election_warning: text.contains(ELECTION_WARNING),
         }
+    }
+
+    /// Whether the log's first lines may be missing, because it is not known to begin soon after its container.
+    fn may_be_rotated(&self) -> bool {
+        self.begins.is_some_and(|begins| {
+            self.started
+                .is_none_or(|started| begins.duration_since(started) > MAX_SILENCE)
+        })
     }
 }
 
@@ -102,11 +112,13 @@ impl Warning {
         let target = rest
             .split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '\\' | '\u{1b}'))
             .next()?;
+
         let (group, rest) = target.split_once('/')?;
         let (resource, rest) = rest.split_once(':')?;
         let (namespace, name) = rest.split_once(':')?;
         let [group, resource, namespace, name] =
             [group, resource, namespace, name].map(str::to_owned);
+
         Some(Self {
             at,
             is_bound: !pod.starts_with("unbound "),
@@ -131,6 +143,8 @@ impl Target {
     }
 }
 
+/// Decides from the pods' logs whether mode Enforce is safe.
+///
 /// `warns_since` is the time from which the API server has warned under the present spec.
 pub fn assess(
     account: &ServiceAccountBoundary,
@@ -144,10 +158,12 @@ pub fn assess(
         elected,
         standbys,
     } = trial;
+
     let admits_only_owner = account.refuse == Refuse::AllButOwner;
     if admits_only_owner && !missing_exceptions.is_empty() {
         return needs_exceptions("this controller is known to make", missing_exceptions);
     }
+
     let relevant = |warning: &&Warning| {
         !warning.target.is_excepted(account) && (admits_only_owner || !warning.is_bound)
     };
@@ -157,6 +173,7 @@ pub fn assess(
         .flat_map(PodLog::warnings)
         .filter(relevant)
         .collect();
+
     if own.iter().chain(&others).any(|warning| !warning.is_bound) {
         return Readiness::WouldRefuse(
             "writes with a token that is not bound to a pod, even from the leader: let the controller use its \
@@ -164,6 +181,7 @@ pub fn assess(
                 .to_owned(),
         );
     }
+
     let is_early = |warning: &&&Warning| elected.is_some_and(|elected| warning.at < elected);
     let early: Vec<_> = own
         .iter()
@@ -174,6 +192,7 @@ pub fn assess(
     if !early.is_empty() {
         return needs_exceptions("the pods' logs show", &exceptions_for(&early));
     }
+
     if *owner_created <= warns_since {
         return Readiness::Unknown(format!(
             "no pod has started and won the election in mode Observe with this spec: {RESTART}"
@@ -182,6 +201,7 @@ pub fn assess(
     if let Err(gap) = check_logs(trial, &own) {
         return Readiness::Unknown(gap);
     }
+
     let refused = if admits_only_owner {
         "A new leader's writes are refused until its grant, so it must retry them"
     } else {
@@ -219,37 +239,36 @@ fn check_logs(
             format!("the log of pod {name} cannot be read ({error}). {BY_HAND}")
         })?;
     }
+
     let name = &owner.name;
     // Some clients keep the previous holder's `acquireTime`.
     let elected = elected.filter(|elected| elected >= owner_created);
     let elected = elected
         .ok_or_else(|| format!("the Lease does not say when pod {name} acquired it. {BY_HAND}"))?;
-    // Others write whole seconds.
+
+    // Some clients write whole seconds.
     let precision = if elected.subsec_nanosecond() == 0 {
         SignedDuration::from_secs(1)
     } else {
         SignedDuration::ZERO
     };
     let is_after = |time: Timestamp| time.duration_since(elected) >= precision + LOG_DELAY;
-    let is_rotated = |log: &ContainerLog| {
-        log.begins.is_some_and(|begins| {
-            log.started
-                .is_none_or(|started| begins.duration_since(started) > MAX_SILENCE)
-        })
-    };
+
     let mut logs = owner.containers.iter().flatten();
-    if logs.clone().any(is_rotated)
+    if logs.clone().any(ContainerLog::may_be_rotated)
         || !logs.any(|log| log.begins.is_some_and(|begins| !is_after(begins)))
     {
         return Err(format!(
             "the log of pod {name} does not reach back to its start: {RESTART}"
         ));
     }
+
     if own.iter().any(|warning| !is_after(warning.at)) {
         return Err(format!(
             "pod {name} wrote too close to its election to tell which came first. {BY_HAND}"
         ));
     }
+
     if !owner
         .containers
         .iter()
@@ -262,6 +281,7 @@ fn check_logs(
              each write from before the election"
         ));
     }
+
     Ok(())
 }
 
@@ -275,7 +295,6 @@ fn needs_exceptions(evidence: &str, exceptions: &[String]) -> Readiness {
 
 /// The entries of `exceptions` for these objects, in YAML.
 fn exceptions_for(targets: &[&Target]) -> Vec<String> {
-    const MAX_NAMES: usize = 16;
     let mut by_resource: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for Target {
         group,
@@ -289,22 +308,32 @@ fn exceptions_for(targets: &[&Target]) -> Vec<String> {
             .or_default()
             .insert(name.as_str());
     }
-    let entry = |(values, names): ([&String; 3], BTreeSet<&str>)| {
-        let fields = ["group", "resource", "namespace"].into_iter().zip(values);
-        let mut fields: Vec<_> = fields
-            .filter(|(_, value)| !value.is_empty())
-            .map(|(key, value)| format!("{key}: {}", json!(value)))
-            .collect();
-        fields.extend(
-            (!names.contains("") && names.len() <= MAX_NAMES)
-                .then(|| format!("names: {}", json!(names))),
-        );
-        format!(
-            "{{{}, reason: every replica writes it before the election}}",
-            fields.join(", ")
-        )
-    };
-    by_resource.into_iter().map(entry).collect()
+
+    by_resource
+        .into_iter()
+        .map(|(values, names)| exception_entry(values, &names))
+        .collect()
+}
+
+/// One entry of `exceptions`, in YAML. `values` are its group, resource and namespace. It lists no names if one is
+/// generated, or if there are too many.
+fn exception_entry(values: [&String; 3], names: &BTreeSet<&str>) -> String {
+    const MAX_NAMES: usize = 16;
+
+    let fields = ["group", "resource", "namespace"].into_iter().zip(values);
+    let mut fields: Vec<_> = fields
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(key, value)| format!("{key}: {}", json!(value)))
+        .collect();
+    fields.extend(
+        (!names.contains("") && names.len() <= MAX_NAMES)
+            .then(|| format!("names: {}", json!(names))),
+    );
+
+    format!(
+        "{{{}, reason: every replica writes it before the election}}",
+        fields.join(", ")
+    )
 }
 
 #[cfg(test)]

@@ -25,7 +25,9 @@ pub struct KnownNames {
 }
 
 fn similarity(typed: &str, known: &str) -> Option<f64> {
-    let (typed, known) = (typed.to_lowercase(), known.to_lowercase());
+    let typed = typed.to_lowercase();
+    let known = known.to_lowercase();
+
     // The comparison is quadratic, and a name of more than twice the length is never similar.
     if typed.chars().count() > 2 * known.chars().count() {
         return None;
@@ -77,6 +79,7 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
     } else {
         "sharedTables"
     };
+
     let mut taken: Vec<_> = sql.names().collect();
     let mut problems = Vec::new();
     for (index, (schema, name)) in sql.names().enumerate() {
@@ -87,22 +90,21 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
         if existing.clone().any(|table| table == (schema, name)) {
             continue;
         }
-        let score = |table: (&str, &str)| {
-            // The right name in another schema is a candidate too.
-            let of_schema = similarity(schema, table.0)
-                .or_else(|| (name == table.1 && name != "*").then_some(0.0))?;
-            Some(of_schema + similarity(name, table.1)?)
-        };
+
         let candidates = existing.filter(|table| !taken.contains(table));
-        let Some(meant) = best(candidates.filter_map(|table| Some((score(table)?, table)))) else {
+        let scored =
+            candidates.filter_map(|table| Some((table_similarity((schema, name), table)?, table)));
+        let Some(meant) = best(scored) else {
             continue;
         };
         taken.push(meant);
+
         let message = format!(
             "{}.{list}[{index}]: there is no table \"{schema}\".\"{name}\": create it, or correct the name{}",
             sql.field,
             hint(&format!("{}.{}", meant.0, meant.1))
         );
+
         let path = |part: &str| format!("{}/{list}/{index}/{part}", pointer(sql.field));
         let fix = Fix::correction(&[
             (path("schema"), schema, meant.0),
@@ -113,13 +115,23 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
                 .with_fix(fix.map(|fix| fix.with_caution(GUESS))),
         );
     }
+
     problems
+}
+
+/// How similar a declared table is to an existing one, each given as its schema and name.
+fn table_similarity((schema, name): (&str, &str), table: (&str, &str)) -> Option<f64> {
+    // The right name in another schema is a candidate too.
+    let of_schema =
+        similarity(schema, table.0).or_else(|| (name == table.1 && name != "*").then_some(0.0))?;
+    Some(of_schema + similarity(name, table.1)?)
 }
 
 /// The position of each `declared` role that does not exist and resembles an undeclared one, with that one.
 fn meant_roles<'a>(declared: &'a [String], known: &'a [String]) -> Vec<(usize, &'a str)> {
     let mut taken: Vec<_> = declared.iter().map(String::as_str).collect();
     let mut found = Vec::new();
+
     for (index, name) in declared
         .iter()
         .enumerate()
@@ -132,9 +144,11 @@ fn meant_roles<'a>(declared: &'a [String], known: &'a [String]) -> Vec<(usize, &
         let Some(meant) = nearest(name, candidates) else {
             continue;
         };
+
         taken.push(meant);
         found.push((index, meant));
     }
+
     found
 }
 
@@ -144,6 +158,7 @@ pub fn corrected_roles(declared: &[String], known: &[String]) -> Option<Vec<Stri
     for (index, meant) in meant_roles(declared, known) {
         meant.clone_into(&mut roles[index]);
     }
+
     roles
         .iter()
         .all(|role| known.contains(role))
@@ -162,6 +177,7 @@ pub fn of_roles(field: &str, declared: &[String], known: &KnownNames) -> Vec<Pro
         let fix = Fix::correction(&[(format!("{}/{index}", pointer(field)), name, meant)]);
         Problem::new(reason::ROLE_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(GUESS)))
     };
+
     meant_roles(declared, &known.roles)
         .into_iter()
         .map(describe)

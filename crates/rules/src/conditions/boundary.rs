@@ -14,7 +14,7 @@ use super::{facts::BoundaryFacts, orphans};
 use crate::{
     acceptance, boundary, evidence,
     evidence::{Evidence, LockState},
-    finding::Reason,
+    finding::{Findings, Reason},
     lock::is_pending,
 };
 
@@ -32,6 +32,7 @@ pub fn boundary(
         reason::EVALUATED,
         "this generation was evaluated: see the Proven condition for the verdict",
     )];
+
     let proven = match evaluation.verdict {
         BoundaryVerdict::Proven => Truth::True,
         _ if is_pending(evaluation.reason) => Truth::Unknown,
@@ -43,9 +44,11 @@ pub fn boundary(
         evaluation.reason,
         &evaluation.message,
     ));
+
     let accepted = facts
         .accepted
         .map(|(accepted, term)| acceptance_lasts(accepted, term));
+
     // An external receiver has no guard and no fence, so it gets no conditions about them.
     if !facts.type_.kind().can_refuse {
         findings.extend(accepted);
@@ -60,9 +63,11 @@ pub fn boundary(
         }
         return all;
     }
+
     findings.extend(guard_conditions(facts, is_keyed, before));
     findings.extend(accepted);
     let mut all = conditions::merge(before, findings, facts.generation, now);
+
     // Keep the recorded guard conditions for which this process has no result yet.
     let reported: Vec<_> = all.iter().map(|c| c.type_.clone()).collect();
     all.extend(
@@ -71,13 +76,18 @@ pub fn boundary(
             .filter(|c| GUARD_KINDS.contains(&c.type_.as_str()) && !reported.contains(&c.type_))
             .cloned(),
     );
-    let sort_key = |c: &Condition| match GUARD_KINDS.iter().position(|kind| *kind == c.type_) {
-        Some(sort_key) => sort_key + 1,
-        None if c.type_ == on_boundary::ACCEPTANCE_LASTS => GUARD_KINDS.len() + 1,
-        None => 0,
-    };
-    all.sort_by_key(sort_key);
+
+    all.sort_by_key(display_order);
     all
+}
+
+/// The position of a condition in the status: the general ones, those about the guard, and then the acceptance.
+fn display_order(condition: &Condition) -> usize {
+    match GUARD_KINDS.iter().position(|kind| *kind == condition.type_) {
+        Some(index) => index + 1,
+        None if condition.type_ == on_boundary::ACCEPTANCE_LASTS => GUARD_KINDS.len() + 1,
+        None => 0,
+    }
 }
 
 fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) -> ConditionDraft {
@@ -105,6 +115,7 @@ fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) ->
             ),
         ),
     };
+
     ConditionDraft::new(on_boundary::ACCEPTANCE_LASTS, lasts, reason, message)
 }
 
@@ -116,14 +127,35 @@ const GUARD_KINDS: [&str; 4] = [
     on_boundary::FENCE_DURABLE,
 ];
 
-/// The conditions about the guard itself. Until this process has examined the guard, omits those that already
-/// have a known status for this generation, so that the caller keeps them.
+/// The conditions about the guard itself, in the order of [`GUARD_KINDS`].
 fn guard_conditions(
     facts: &BoundaryFacts<'_>,
     is_keyed: bool,
     before: &[Condition],
 ) -> Vec<ConditionDraft> {
-    let kinds = GUARD_KINDS;
+    let observed = match facts.evidence {
+        Evidence::Seen(observed) if observed.examined => observed,
+        _ => return conditions_before_first_proof(facts, before),
+    };
+
+    vec![
+        guard_installed(facts, &observed.findings),
+        if is_keyed {
+            issues_epochs(observed)
+        } else {
+            activated(facts, observed)
+        },
+        bypass_free(&observed.findings),
+        fence_durable(facts, &observed.findings),
+    ]
+}
+
+/// The conditions about a guard that this process has not tried to prove yet. Omits those that already have a known
+/// status for this generation, so that the caller keeps them.
+fn conditions_before_first_proof(
+    facts: &BoundaryFacts<'_>,
+    before: &[Condition],
+) -> Vec<ConditionDraft> {
     let unknown = |kind| {
         ConditionDraft::new(
             kind,
@@ -132,50 +164,65 @@ fn guard_conditions(
             &facts.judged.message,
         )
     };
-    let observed = match facts.evidence {
-        Evidence::Seen(observed) if observed.examined => observed,
-        unseen => {
-            let is_recorded = |kind: &&str| {
-                find(before, kind).is_some_and(|c| {
-                    c.observed_generation == facts.generation && c.status != "Unknown"
-                })
-            };
-            let mut findings: Vec<_> = kinds
-                .into_iter()
-                .filter(|kind| !is_recorded(kind))
-                .map(unknown)
-                .collect();
-            if let Evidence::Seen(observed) = unseen
-                && let Some((reason, cause)) = observed.findings.unproven_cause()
-                && !matches!(
-                    reason,
-                    reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED
-                )
-            {
-                findings.retain(|finding| finding.type_ != on_boundary::GUARD_INSTALLED);
-                findings.push(ConditionDraft::new(
-                    on_boundary::GUARD_INSTALLED,
-                    Truth::Unknown,
-                    reason::INCONCLUSIVE,
-                    cause,
-                ));
-            }
-            return findings;
-        }
+    let is_recorded = |kind: &&str| {
+        find(before, kind)
+            .is_some_and(|c| c.observed_generation == facts.generation && c.status != "Unknown")
     };
-    let findings = &observed.findings;
-    let condition_for =
-        |kind, problem: Option<(&'static str, String)>, good: (&'static str, &str)| match problem {
-            Some((reason, text)) => ConditionDraft::new(kind, false, reason, text),
-            None => ConditionDraft::new(kind, true, good.0, good.1),
-        };
-    let problem = |found, reason| Some((reason, findings.summary(found)?));
-    let defect = problem(&Reason::GuardAltered, reason::GUARD_ALTERED)
-        .or_else(|| problem(&Reason::TargetShared, reason::TARGET_SHARED));
+    let mut drafts: Vec<_> = GUARD_KINDS
+        .into_iter()
+        .filter(|kind| !is_recorded(kind))
+        .map(unknown)
+        .collect();
+
+    if let Evidence::Seen(observed) = facts.evidence
+        && let Some((reason, cause)) = observed.findings.unproven_cause()
+        && !matches!(
+            reason,
+            reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED
+        )
+    {
+        drafts.retain(|draft| draft.type_ != on_boundary::GUARD_INSTALLED);
+        drafts.push(ConditionDraft::new(
+            on_boundary::GUARD_INSTALLED,
+            Truth::Unknown,
+            reason::INCONCLUSIVE,
+            cause,
+        ));
+    }
+
+    drafts
+}
+
+/// The `GuardInstalled` condition.
+fn guard_installed(facts: &BoundaryFacts<'_>, findings: &Findings) -> ConditionDraft {
+    let kind = on_boundary::GUARD_INSTALLED;
+
     let withheld = findings
         .unproven_cause()
         .filter(|(cause, _)| *cause == reason::SIDE_EFFECT_NOT_ACCEPTED);
-    let unfinished = findings.unfinished().map(|finding| &finding.message);
+    if let Some((reason, cause)) = withheld {
+        return ConditionDraft::new(kind, false, reason, cause);
+    }
+
+    if let Some(text) = findings.summary(&Reason::GuardAltered) {
+        return ConditionDraft::new(kind, false, reason::GUARD_ALTERED, text);
+    }
+    if let Some(text) = findings.summary(&Reason::TargetShared) {
+        return ConditionDraft::new(kind, false, reason::TARGET_SHARED, text);
+    }
+
+    inconclusive(kind, findings).unwrap_or_else(|| {
+        ConditionDraft::new(
+            kind,
+            true,
+            reason::INSTALLED,
+            installed_message(facts, findings),
+        )
+    })
+}
+
+/// The message of `GuardInstalled=True`, followed by the orphaned guards and the notes.
+fn installed_message(facts: &BoundaryFacts<'_>, findings: &Findings) -> String {
     let mut installed = match (facts.is_conditional, facts.observes) {
         (true, _) => {
             "the declared statement is the guard, and nothing has to be installed".to_owned()
@@ -183,6 +230,7 @@ fn guard_conditions(
         (false, true) => "the guard is installed, and refuses no writes in mode Observe".to_owned(),
         (false, false) => "the guard is installed and unchanged".to_owned(),
     };
+
     let orphans = orphans::note(findings, facts.type_);
     for note in orphans
         .iter()
@@ -190,49 +238,54 @@ fn guard_conditions(
     {
         installed = format!("{installed}; {note}");
     }
-    let bypass = problem(&Reason::WriterBypass, reason::BYPASS_FOUND)
-        .or_else(|| problem(&Reason::Bypass, reason::BYPASS_FOUND));
-    let volatile = problem(&Reason::NotDurable, reason::FENCE_NOT_DURABLE);
+
+    installed
+}
+
+/// The `BypassFree` condition. A bypass that a writer can use is reported first.
+fn bypass_free(findings: &Findings) -> ConditionDraft {
+    let kind = on_boundary::BYPASS_FREE;
+
+    let bypass = findings
+        .summary(&Reason::WriterBypass)
+        .or_else(|| findings.summary(&Reason::Bypass));
+    if let Some(text) = bypass {
+        return ConditionDraft::new(kind, false, reason::BYPASS_FOUND, text);
+    }
+
+    let message = "no bypass of the guard was found, other than accepted ones";
+    inconclusive(kind, findings)
+        .unwrap_or_else(|| ConditionDraft::new(kind, true, reason::NO_WAY_AROUND, message))
+}
+
+/// The `FenceDurable` condition.
+fn fence_durable(facts: &BoundaryFacts<'_>, findings: &Findings) -> ConditionDraft {
+    let kind = on_boundary::FENCE_DURABLE;
+
+    if let Some(unknown) = inconclusive(kind, findings) {
+        return unknown;
+    }
+    if let Some(text) = findings.summary(&Reason::NotDurable) {
+        return ConditionDraft::new(kind, false, reason::FENCE_NOT_DURABLE, text);
+    }
+
     let durable = if facts.is_conditional {
         "a fence counts only once its write is on disk"
     } else {
         "an activation counts only once it is on disk"
     };
-    vec![
-        match unfinished {
-            _ if let Some((reason, cause)) = withheld => {
-                ConditionDraft::new(kinds[0], false, reason, cause)
-            }
-            Some(cause) if defect.is_none() => {
-                ConditionDraft::new(kinds[0], Truth::Unknown, reason::INCONCLUSIVE, cause)
-            }
-            _ => condition_for(kinds[0], defect, (reason::INSTALLED, &installed)),
-        },
-        if is_keyed {
-            issues_epochs(observed)
-        } else {
-            activated(facts, observed)
-        },
-        match unfinished {
-            Some(cause) if bypass.is_none() => {
-                ConditionDraft::new(kinds[2], Truth::Unknown, reason::INCONCLUSIVE, cause)
-            }
-            _ => condition_for(
-                kinds[2],
-                bypass,
-                (
-                    reason::NO_WAY_AROUND,
-                    "no bypass of the guard was found, other than accepted ones",
-                ),
-            ),
-        },
-        match unfinished {
-            Some(cause) => {
-                ConditionDraft::new(kinds[3], Truth::Unknown, reason::INCONCLUSIVE, cause)
-            }
-            None => condition_for(kinds[3], volatile, (reason::DURABLE, durable)),
-        },
-    ]
+    ConditionDraft::new(kind, true, reason::DURABLE, durable)
+}
+
+/// The condition `kind` with the status `Unknown`, if the last attempt at a proof ended early.
+fn inconclusive(kind: &'static str, findings: &Findings) -> Option<ConditionDraft> {
+    let cause = &findings.unfinished()?.message;
+    Some(ConditionDraft::new(
+        kind,
+        Truth::Unknown,
+        reason::INCONCLUSIVE,
+        cause,
+    ))
 }
 
 /// The `Activated` condition for a lock outside Kubernetes: whether an owner has taken the fence.
@@ -272,6 +325,7 @@ fn issues_epochs(observed: &evidence::BoundaryEvidence) -> ConditionDraft {
             message,
         );
     }
+
     let message = "nothing to activate: workers take the fence of each key themselves";
     ConditionDraft::new(
         on_boundary::ACTIVATED,
@@ -281,10 +335,12 @@ fn issues_epochs(observed: &evidence::BoundaryEvidence) -> ConditionDraft {
     )
 }
 
+/// The `Activated` condition: whether the fence is at the epoch of the lock's owner.
 fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryEvidence) -> ConditionDraft {
     let condition = |status: Truth, reason, message: String| {
         ConditionDraft::new(on_boundary::ACTIVATED, status, reason, message)
     };
+
     match facts.lock {
         LockState::Taken => {
             let (status, reason, message) = taken_by_owner(observed);

@@ -15,12 +15,14 @@ pub fn keep_failure(before: &[Condition], after: &mut [Condition], read_in_progr
     else {
         return;
     };
+
     let is_same = old.status == new.status && old.observed_generation == new.observed_generation;
     let is_activating =
         new.reason == reason::ACTIVATION_PENDING && old.reason == reason::ACTIVATION_FAILED;
     let is_reading = read_in_progress
         && new.reason == reason::FENCE_UNREADABLE
         && old.reason == reason::FENCE_UNREADABLE;
+
     if is_same && (is_activating || is_reading) {
         new.reason.clone_from(&old.reason);
         new.message.clone_from(&old.message);

@@ -61,6 +61,7 @@ impl EpochActive {
         } else {
             self.message
         };
+
         Self {
             message,
             delay: grant.delay,
@@ -70,6 +71,7 @@ impl EpochActive {
     }
 }
 
+/// The condition for a lock that has a grant, which may be pending or active.
 pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
     let holder = shorten(grant.holder.as_str(), 80);
     let held_back = facts.activations.iter().find_map(|(name, a)| match a {
@@ -78,6 +80,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         }
         _ => None,
     });
+
     if grant.state == GrantState::Active {
         // A boundary that was added or changed during an active grant may be unable to admit the owner.
         let caveat = held_back.map_or_else(String::new, |(name, _, cause)| {
@@ -89,6 +92,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
             ..EpochActive::inactive(reason::ACTIVE, message)
         };
     }
+
     if let Some(cause) = facts.boundaries_unread {
         let message = format!(
             "epoch {} waits, because the operator does not know which write boundaries to activate: {cause}",
@@ -97,6 +101,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         return EpochActive::inactive(reason::BOUNDARY_UNREADABLE, message)
             .delayed(Delay::Failure, None);
     }
+
     if let Some((name, reason, cause)) = held_back {
         let message = format!(
             "epoch {} waits, because write boundary {name:?} would not admit its owner: {cause}",
@@ -104,6 +109,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         );
         return EpochActive::inactive(reason, message).delayed(Delay::Failure, Some(name));
     }
+
     if let Some((name, cause, delay)) = failed_activation(facts) {
         let is_misconfigured = |(other, state): &(String, _)| {
             other == name && matches!(state, ActivationState::Misconfigured(_))
@@ -111,6 +117,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         let may_be_gone =
             delay == Delay::Failure && !facts.activations.iter().any(is_misconfigured);
         let remedy = if may_be_gone { IF_GONE } else { "" };
+
         let message = format!(
             "epoch {} waits for write boundary {name:?}, which could not be activated: {cause}. The \
              operator will retry{remedy}",
@@ -119,6 +126,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         return EpochActive::inactive(reason::ACTIVATION_FAILED, message)
             .delayed(delay, Some(name));
     }
+
     if let Some((name, progress)) = draining(facts) {
         let message = format!(
             "epoch {} for {holder:?} is draining at write boundary {name:?}: {progress}",
@@ -126,6 +134,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         );
         return EpochActive::inactive(reason::DRAINING, message).delayed(Delay::Drain, Some(name));
     }
+
     let message = format!(
         "epoch {} is being activated for {holder:?} at {}",
         grant.epoch,
@@ -156,6 +165,7 @@ fn failed_activation<'a>(facts: &OwnerFacts<'a>) -> Option<(&'a str, String, Del
             Some((name.as_str(), cause, Delay::Failure))
         }
     });
+
     failed.min_by_key(|(_, _, delay)| *delay == Delay::Normal)
 }
 
@@ -190,6 +200,7 @@ fn names_waiting(facts: &OwnerFacts<'_>) -> String {
         .join(", ")
 }
 
+/// The condition for a lock whose owner's term was revoked.
 pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> EpochActive {
     let summary = format!(
         "the term of {:?} is revoked ({})",
@@ -198,6 +209,7 @@ pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> Epo
     );
     let epoch = revoked.epoch;
     let inactive = |message| EpochActive::inactive(reason::REVOKED, message);
+
     if let Some((name, cause, delay)) = failed_activation(facts) {
         let message = format!(
             "{summary}, but write boundary {name:?} may still admit it, because it could not be raised to \
@@ -230,6 +242,7 @@ pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> Epo
     }
 }
 
+/// The condition for a lock that has no grant, or whose Lease could not be read.
 pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> EpochActive {
     let coordinator = facts.coordinator;
     let inactive = EpochActive::inactive;
@@ -237,6 +250,7 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
         status: Truth::Unknown,
         ..EpochActive::inactive(reason, message)
     };
+
     match standing {
         GrantOutcome::Granted => inactive(reason::RELEASED, "there is no grant".into()),
         // A fallback: `revoked` normally reports this case, with details.
@@ -283,42 +297,45 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
             );
             inactive(reason::HOLDER_UNUSABLE, message).delayed(Delay::Failure, None)
         }
-        GrantOutcome::FenceUnreadable {
-            boundary,
-            why: cause,
-        } => inactive(
-            reason::FENCE_UNREADABLE,
-            format!(
-                "the operator issues no epoch, because it cannot read the fence of write boundary \
-                 {boundary:?}: {}{}",
-                shorten(cause, MAX_CAUSE),
-                if facts.is_fence_misconfigured {
-                    ""
-                } else {
-                    IF_GONE
-                }
-            ),
-        )
-        .delayed(
-            if facts.is_reading {
-                Delay::Normal
-            } else {
-                Delay::Failure
-            },
-            Some(boundary),
-        ),
+        GrantOutcome::FenceUnreadable { boundary, why } => fence_unreadable(facts, boundary, why),
         GrantOutcome::ReservationUnreadable(error) => reservation_failed(error),
-        GrantOutcome::NotMinted(error) => {
-            let reason = match error {
-                MintError::Exhausted => reason::EPOCH_EXHAUSTED,
-                MintError::FenceImplausible { .. } | MintError::JumpTooLarge { .. } => {
-                    reason::FENCE_IMPLAUSIBLE
-                }
-            };
-            inactive(reason, format!("the operator issues no epoch: {error}"))
-                .delayed(Delay::Failure, None)
-        }
+        GrantOutcome::NotMinted(error) => not_minted(error),
     }
+}
+
+/// The condition while minting waits for the fence of `boundary`.
+fn fence_unreadable(facts: &OwnerFacts<'_>, boundary: &str, cause: &str) -> EpochActive {
+    let remedy = if facts.is_fence_misconfigured {
+        ""
+    } else {
+        IF_GONE
+    };
+    let message = format!(
+        "the operator issues no epoch, because it cannot read the fence of write boundary \
+                 {boundary:?}: {}{}",
+        shorten(cause, MAX_CAUSE),
+        remedy
+    );
+
+    let delay = if facts.is_reading {
+        Delay::Normal
+    } else {
+        Delay::Failure
+    };
+    EpochActive::inactive(reason::FENCE_UNREADABLE, message).delayed(delay, Some(boundary))
+}
+
+/// The condition if the epochs are exhausted, or the next one would be implausibly high.
+fn not_minted(error: &MintError) -> EpochActive {
+    let reason = match error {
+        MintError::Exhausted => reason::EPOCH_EXHAUSTED,
+        MintError::FenceImplausible { .. } | MintError::JumpTooLarge { .. } => {
+            reason::FENCE_IMPLAUSIBLE
+        }
+    };
+
+    EpochActive::inactive(reason, format!("the operator issues no epoch: {error}"))
+        .delayed(Delay::Failure, None)
 }
 
 fn reservation_failed(error: &ReservationError) -> EpochActive {
@@ -355,14 +372,16 @@ fn reservation_failed(error: &ReservationError) -> EpochActive {
             ),
         ),
     };
+
     // Only `Unavailable` is transient; the other errors need intervention.
     let delay = if matches!(error, ReservationError::Unavailable(_)) {
         Delay::Normal
     } else {
         Delay::Failure
     };
+
     EpochActive::inactive(reason, message).delayed(delay, None)
 }
 
-/// The last resort for a store that does not answer. A mistake in the set-up has a remedy of its own.
+/// The advice for a store that does not answer. It is left out after a set-up mistake, which has its own remedy.
 const IF_GONE: &str = ". If the store is permanently gone, delete the WriteBoundary";

@@ -48,6 +48,7 @@ pub fn of_boundary(
         }
         None => known_reachability(boundary, evidence),
     };
+
     let can_terminate = match &health.can_terminate {
         Some(Ok(())) => None,
         Some(Err(cause)) => Some(ConditionDraft::new(
@@ -58,6 +59,7 @@ pub fn of_boundary(
         )),
         None => recorded(boundary, on_boundary::CAN_TERMINATE_OWNER),
     };
+
     reachable.into_iter().chain(can_terminate).collect()
 }
 
@@ -68,15 +70,18 @@ pub fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<Conditio
         .filter(|(_, boundary, _)| boundary.spec.type_.kind().is_outside_cluster)
         .map(|(name, boundary, evidence)| (*name, known_reachability(boundary, evidence)))
         .collect();
+
     let all_answer = !stores.is_empty() && stores.iter().all(|(_, finding)| finding.is_some());
     let reachable = first_fault(stores).or_else(|| {
         let message = "the store of every write boundary answers the operator";
         all_answer
             .then(|| ConditionDraft::new(on_lock::REACHABLE, true, reason::STORE_ANSWERS, message))
     });
+
     let can_terminate = boundaries
         .iter()
         .map(|(name, boundary, _)| (*name, recorded(boundary, on_boundary::CAN_TERMINATE_OWNER)));
+
     reachable
         .into_iter()
         .chain(first_fault(can_terminate))
@@ -93,6 +98,7 @@ fn first_fault<'a>(
             finding.filter(|finding| finding.status == Truth::False)?,
         ))
     });
+
     let (name, first) = faults.next()?;
     let message = format!(
         "write boundary {name:?}: {}{}",
@@ -137,6 +143,7 @@ pub fn lease_renewed(
     before: &[Condition],
 ) -> Option<ConditionDraft> {
     let holder = lease.holder.as_ref().ok()?.as_ref()?;
+
     let since = lease
         .renew_time
         .or(lease.acquire_time)
@@ -147,6 +154,7 @@ pub fn lease_renewed(
          another candidate takes over: check that one is running",
         shorten(holder.as_str(), 80)
     );
+
     // A process that has only just started keeps the recorded finding.
     Some(if has_lapsed || reports_lapse(before, &stopped) {
         ConditionDraft::new(

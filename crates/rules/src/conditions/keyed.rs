@@ -20,7 +20,7 @@ pub struct KeyedBoundary<'a> {
     pub name: &'a str,
     /// The highest epoch that it has issued.
     pub highest: Option<Epoch>,
-    /// `None` until its guard was examined.
+    /// `None` until the operator has read its guard.
     pub keys: Option<KeyFences>,
     /// Whether it keeps refusing takes.
     pub refuses_takes: bool,
@@ -53,6 +53,7 @@ pub fn keyed_ownership(
             b.name
         )
     });
+
     let owned = if let Some(boundary) = behind {
         floor_not_applied(facts.floor, boundary.name, before, now)
     } else if let Some(message) = &refused {
@@ -69,6 +70,7 @@ pub fn keyed_ownership(
     } else {
         without_owner(Truth::True, reason::DATABASE_EPOCHS, &active_message(facts))
     };
+
     ExternalOwnership {
         owned,
         epoch: boundaries()
@@ -115,6 +117,7 @@ fn floor_not_applied(
         "write boundary {boundary:?} has not applied epochFloor {floor}, so earlier claims are still valid \
          there: the operator voids them once it can examine the database"
     );
+
     let since = find(&before.conditions, on_lock::EPOCH_ACTIVE)
         .filter(|condition| condition.status == Truth::False.as_str())
         .map_or_else(
@@ -122,6 +125,7 @@ fn floor_not_applied(
             |condition| condition.last_transition_time.0,
         );
     let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
+
     Ownership {
         stuck: (due <= now).then(|| {
             (
@@ -138,21 +142,31 @@ fn floor_not_applied(
 /// do not refuse the restored owners of other keys.
 fn rollback(facts: &KeyedFacts<'_>, before: &FencedLockStatus) -> Option<String> {
     before.epoch.filter(|epoch| epoch.get() > facts.floor)?;
+
     let reported = find(&before.conditions, on_lock::EPOCH_MONOTONIC)
         .filter(|condition| condition.reason == reason::STATE_ROLLED_BACK)
         .map(|condition| condition.message.clone());
-    let fell = |boundary: &KeyedBoundary<'_>| {
-        let recorded = before
+
+    reported.or_else(|| {
+        facts
             .boundaries
             .iter()
-            .find(|entry| entry.name == boundary.name)?
-            .fence?;
-        let highest = boundary.highest.filter(|highest| *highest < recorded)?;
-        Some(format!(
-            "write boundary {:?} had issued epoch {recorded}, and went back to {highest}: its database was \
+            .find_map(|boundary| fallen_epoch_message(boundary, before))
+    })
+}
+
+/// The message for a boundary whose highest epoch is below the one that the lock's status records for it.
+fn fallen_epoch_message(boundary: &KeyedBoundary<'_>, before: &FencedLockStatus) -> Option<String> {
+    let recorded = before
+        .boundaries
+        .iter()
+        .find(|entry| entry.name == boundary.name)?
+        .fence?;
+    let highest = boundary.highest.filter(|highest| *highest < recorded)?;
+
+    Some(format!(
+        "write boundary {:?} had issued epoch {recorded}, and went back to {highest}: its database was \
              restored, and may admit former owners. Stop the writers, and run fencedlock recover",
-            boundary.name
-        ))
-    };
-    reported.or_else(|| facts.boundaries.iter().find_map(fell))
+        boundary.name
+    ))
 }

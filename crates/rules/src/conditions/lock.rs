@@ -34,6 +34,7 @@ pub fn lock(
         facts.judgement.reason,
         &facts.judgement.message,
     ));
+
     let details = [registered(facts), enforced(facts), fencing.condition()];
     findings.extend(details.map(|condition| without_repetition(condition, facts.judgement)));
     findings.extend([facts.epoch_active.clone(), epoch_monotonic(facts)]);
@@ -43,12 +44,14 @@ pub fn lock(
         facts.owner.reason,
         &facts.owner.message,
     ));
+
     // Restart the stall timer for each generation, so that a finding about the old spec cannot fail a new
     // rollout.
     let outdated =
         |c: &Condition| c.type_ == on_lock::STALLED && c.observed_generation != facts.generation;
     let retained: Vec<_> = before.iter().filter(|c| !outdated(c)).cloned().collect();
     findings.extend(stalled);
+
     (
         conditions::merge(&retained, findings, facts.generation, now),
         until,
@@ -64,6 +67,7 @@ fn without_repetition(condition: ConditionDraft, verdict: &lock::LockEvaluation)
                 condition.reason,
                 reason::NO_BOUNDARY_REGISTERED | reason::BOUNDARY_MISSING
             ));
+
     if is_repeated {
         ConditionDraft {
             message: SEE_COMPLIANT.to_owned(),
@@ -83,6 +87,7 @@ fn ready(facts: &LockFacts<'_>, stalled: Option<&ConditionDraft>) -> ConditionDr
         );
         return ConditionDraft::new(on_lock::READY, false, reason::PROVING, message);
     }
+
     let message = facts
         .not_carried_out
         .unwrap_or("this generation was evaluated: see the Compliant condition for the verdict");
@@ -96,22 +101,24 @@ fn stalled(
     before: &[Condition],
     now: Timestamp,
 ) -> (Option<ConditionDraft>, Option<Timestamp>) {
-    let finding = matches!(
+    let is_bad = matches!(
         facts.judgement.verdict,
         Verdict::Violated | Verdict::Invalid | Verdict::Unenforced
     );
-    if facts.rollout != Rollout::Block || !finding {
+    if facts.rollout != Rollout::Block || !is_bad {
         return (None, None);
     }
-    let since =
+
+    let recorded =
         find(before, on_lock::STALLED).filter(|c| c.observed_generation == facts.generation);
-    let already = since.is_some_and(|c| c.status == Truth::True.as_str());
-    let since = since.map_or_else(
+    let was_stalled = recorded.is_some_and(|c| c.status == Truth::True.as_str());
+    let since = recorded.map_or_else(
         || text::truncate_to_seconds(now),
         |c| c.last_transition_time.0,
     );
     let due = since.checked_add(STALL_AFTER).unwrap_or(since);
-    if already || due <= now {
+
+    if was_stalled || due <= now {
         return (
             Some(ConditionDraft::new(
                 on_lock::STALLED,
@@ -122,6 +129,7 @@ fn stalled(
             None,
         );
     }
+
     let message = format!(
         "the rollout fails at {due} unless this changes: {}",
         facts.judgement.message
@@ -137,6 +145,7 @@ fn stalled(
     )
 }
 
+/// The `BoundaryRegistered` condition: whether the lock lists boundaries, and each exists and refers to it.
 fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
     let condition = |holds: bool, reason, message: String| {
         ConditionDraft::new(on_lock::BOUNDARY_REGISTERED, holds, reason, message)
@@ -148,6 +157,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
             "an EfficiencyOnly lock needs no write boundary".into(),
         );
     }
+
     let listed = facts.boundaries.iter().filter(|r| r.listed).count();
     if listed == 0 {
         return condition(
@@ -157,9 +167,11 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
                 .into(),
         );
     }
+
     if let Some(message) = lock::missing_boundary_message(facts.boundaries) {
         return condition(false, reason::BOUNDARY_MISSING, message);
     }
+
     if let Some(cause) = facts.boundaries_unread {
         let message = format!("the operator could not read the write boundaries: {cause}");
         return ConditionDraft::new(
@@ -169,6 +181,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
             message,
         );
     }
+
     match facts.boundaries.iter().find(|r| !r.listed) {
         Some(extra) => condition(
             true,
@@ -187,6 +200,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
     }
 }
 
+/// The `BoundaryEnforced` condition: whether every boundary is proven.
 fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
     let condition = |status: Truth, reason, message: &str| {
         ConditionDraft::new(on_lock::BOUNDARY_ENFORCED, status, reason, message)
@@ -198,6 +212,7 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
             _ => None,
         })
     };
+
     if facts.class == LockClass::EfficiencyOnly {
         return condition(
             Truth::True,
@@ -212,6 +227,7 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
             "no write boundary is registered",
         );
     }
+
     // Proofs do not cover a former owner that has not been fenced yet.
     let all_present = evaluations().count() == required.len()
         && !matches!(
@@ -225,6 +241,7 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
             "every write boundary refused a former owner in its last complete proof",
         );
     }
+
     let is_undecided = |j: &boundary::BoundaryEvaluation| {
         lock::is_pending(j.reason) || j.reason == reason::INCONCLUSIVE
     };
@@ -235,6 +252,7 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
     } else {
         Truth::False
     };
+
     condition(status, facts.judgement.reason, &facts.judgement.message)
 }
 
@@ -278,6 +296,7 @@ pub fn malformed_lock(
         condition(on_lock::EPOCH_MONOTONIC, Truth::Unknown),
         condition(on_lock::OWNER_UNIQUE, Truth::Unknown),
     ];
+
     conditions::merge(before, findings, generation, now)
 }
 

@@ -11,7 +11,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp}
 pub const LIST_OR_REVOKE: &str =
     "Add each to sharedWith, or to the writers if it sends a claim, or revoke its write privileges";
 
-/// The results of an examination in mode Observe.
+/// What the operator found at a boundary in mode Observe.
 #[derive(Debug, Default)]
 pub struct ObserveFindings {
     /// A description of the unlisted logins, or else of the others that need a claim. `None` if the logins
@@ -41,6 +41,7 @@ pub fn of_boundary(
     if !boundary.spec.observes() {
         return Vec::new();
     }
+
     let generation = boundary.metadata.generation;
     let is_own = |condition: &&Condition| {
         condition.observed_generation == generation
@@ -54,9 +55,11 @@ pub fn of_boundary(
         .filter(is_own)
         .cloned()
         .collect();
+
     let Some(ObserveFindings { logins, warns }) = findings else {
         return recorded;
     };
+
     let warnings = warns.then(|| {
         let message = "the API server warns each pod whose write mode Enforce would refuse";
         ConditionDraft::new(
@@ -66,16 +69,9 @@ pub fn of_boundary(
             message,
         )
     });
-    conditions::merge(
-        &recorded,
-        logins
-            .map(writers_listed)
-            .into_iter()
-            .chain(warnings)
-            .collect(),
-        generation,
-        now,
-    )
+
+    let drafts = logins.map(writers_listed).into_iter().chain(warnings);
+    conditions::merge(&recorded, drafts.collect(), generation, now)
 }
 
 fn writers_listed(logins: LoginComparison) -> ConditionDraft {
@@ -108,6 +104,7 @@ fn writers_listed(logins: LoginComparison) -> ConditionDraft {
                     named.join(" and ")
                 )
             };
+
             ConditionDraft::new(
                 on_boundary::WRITERS_LISTED,
                 true,

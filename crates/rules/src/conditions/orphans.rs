@@ -29,6 +29,7 @@ pub fn note(findings: &Findings, type_: BoundaryType) -> Option<String> {
         .collect();
     let more = and_more(findings.all(&Reason::OrphanedGuard).count() - names.len());
     let names = names.join(", ");
+
     let texts = type_.kind().orphaned;
     (!names.is_empty()).then(|| {
         format!(

@@ -50,29 +50,8 @@ pub fn ownership(
     generation: Option<i64>,
     now: Timestamp,
 ) -> Ownership {
-    // If a new holder is waiting for an epoch, report that instead of the pending revocation.
-    let waits = matches!(
-        facts.standing,
-        GrantOutcome::FenceUnreadable { .. }
-            | GrantOutcome::ReservationUnreadable(_)
-            | GrantOutcome::NotMinted(_)
-    );
-    let is_reported = |r: &&RevocationStatus| {
-        *facts.standing == GrantOutcome::Revoked || (r.state == GrantState::Pending && !waits)
-    };
-    let revoked = facts
-        .revoked
-        .filter(is_reported)
-        .filter(|_| facts.grant.is_none());
-    let condition = match (facts.standing, facts.grant) {
-        (GrantOutcome::Granted, Some(grant)) => granted(facts, grant),
-        (_, None) if let Some(revoked) = revoked => super::epoch_active::revoked(facts, revoked),
-        (standing, None) => ungranted(facts, standing),
-        // A failed read leaves the grant as it was, pending or active.
-        (standing, Some(grant)) => {
-            ungranted(facts, standing).with_grant_delay(granted(facts, grant))
-        }
-    };
+    let revoked = reported_revocation(facts);
+    let condition = epoch_active(facts, revoked);
     let EpochActive {
         status,
         reason,
@@ -80,8 +59,10 @@ pub fn ownership(
         delay,
         boundary,
     } = retain_failure(facts, before, condition, generation);
+
     let earlier = before.owner.as_ref();
     let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, status, reason, &message);
+
     // If the previous status has no `owner` field, take the start time from its condition.
     let previous_condition = find(&before.conditions, on_lock::EPOCH_ACTIVE)
         .filter(|old| earlier.is_none() && old.reason == reason);
@@ -92,29 +73,16 @@ pub fn ownership(
         earlier,
         previous_condition.map_or(now, |old| old.last_transition_time.0),
     );
+
     let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
     let is_stuck = delay == Some(Delay::Failure) || (delay == Some(Delay::Normal) && due <= now);
+
     let holder = revoked
         .map(|revoked| &revoked.holder)
         .or_else(|| Some(&facts.grant?.holder))
         .or(facts.holder);
-    let grant = match delay {
-        _ if revoked.is_some() => Some(OwnerGrant::Revoked),
-        Some(Delay::Drain) => Some(OwnerGrant::Draining),
-        Some(_) => Some(if is_stuck {
-            OwnerGrant::Blocked
-        } else {
-            OwnerGrant::Pending
-        }),
-        // A failed read leaves the grant as it was.
-        None => facts.grant.map(|grant| {
-            if grant.state == GrantState::Active {
-                OwnerGrant::Active
-            } else {
-                OwnerGrant::Pending
-            }
-        }),
-    };
+    let grant = grant_column(facts, revoked.is_some(), delay, is_stuck);
+
     Ownership {
         active,
         stuck: is_stuck.then(|| {
@@ -132,6 +100,64 @@ pub fn ownership(
             grant,
             since: Time(since),
             waits_for: boundary,
+        }),
+    }
+}
+
+/// The revocation, if the status reports it as the owner's state.
+fn reported_revocation<'a>(facts: &OwnerFacts<'a>) -> Option<&'a RevocationStatus> {
+    // If a new holder is waiting for an epoch, report that instead of the pending revocation.
+    let waits = matches!(
+        facts.standing,
+        GrantOutcome::FenceUnreadable { .. }
+            | GrantOutcome::ReservationUnreadable(_)
+            | GrantOutcome::NotMinted(_)
+    );
+    let is_reported = |r: &&RevocationStatus| {
+        *facts.standing == GrantOutcome::Revoked || (r.state == GrantState::Pending && !waits)
+    };
+
+    facts
+        .revoked
+        .filter(is_reported)
+        .filter(|_| facts.grant.is_none())
+}
+
+/// The `EpochActive` condition according to this process alone, without failures that the status records.
+fn epoch_active(facts: &OwnerFacts<'_>, revoked: Option<&RevocationStatus>) -> EpochActive {
+    match (facts.standing, facts.grant) {
+        (GrantOutcome::Granted, Some(grant)) => granted(facts, grant),
+        (_, None) if let Some(revoked) = revoked => super::epoch_active::revoked(facts, revoked),
+        (standing, None) => ungranted(facts, standing),
+        // A failed read leaves the grant as it was, pending or active.
+        (standing, Some(grant)) => {
+            ungranted(facts, standing).with_grant_delay(granted(facts, grant))
+        }
+    }
+}
+
+/// The value of `status.owner.grant`. `None` if the lock has no owner and no candidate waits.
+fn grant_column(
+    facts: &OwnerFacts<'_>,
+    is_revoked: bool,
+    delay: Option<Delay>,
+    is_stuck: bool,
+) -> Option<OwnerGrant> {
+    match delay {
+        _ if is_revoked => Some(OwnerGrant::Revoked),
+        Some(Delay::Drain) => Some(OwnerGrant::Draining),
+        Some(_) => Some(if is_stuck {
+            OwnerGrant::Blocked
+        } else {
+            OwnerGrant::Pending
+        }),
+        // A failed read leaves the grant as it was.
+        None => facts.grant.map(|grant| {
+            if grant.state == GrantState::Active {
+                OwnerGrant::Active
+            } else {
+                OwnerGrant::Pending
+            }
         }),
     }
 }
@@ -159,6 +185,7 @@ fn since(
         // The time spent draining does not count towards `BLOCKED_AFTER`.
         return text::truncate_to_seconds(now);
     }
+
     let continued = earlier.filter(|earlier| match earlier.grant {
         OwnerGrant::Revoked => is_revoked,
         OwnerGrant::Pending | OwnerGrant::Draining | OwnerGrant::Blocked => {
@@ -188,6 +215,7 @@ fn retain_failure(
     else {
         return condition;
     };
+
     let was_stuck = before.reason.as_deref() == Some(reason::NOT_ACTIVATED);
     let reason = match (condition.reason, old.reason.as_str()) {
         (reason::ACTIVATION_PENDING, reason::ACTIVATION_FAILED) => reason::ACTIVATION_FAILED,
@@ -198,6 +226,7 @@ fn retain_failure(
     if old.status != condition.status.as_str() || old.observed_generation != generation {
         return condition;
     }
+
     let owner = before.owner.as_ref();
     let has_failed = was_stuck || owner.is_some_and(|owner| owner.grant == OwnerGrant::Blocked);
     EpochActive {

@@ -60,22 +60,14 @@ pub fn external_ownership(
         .chain(closed.as_ref())
         .max_by_key(|(epoch, _)| *epoch);
     let epoch = newest.map(|(epoch, _)| *epoch);
+
     let behind = facts
         .fences
         .iter()
         .find(|(_, fence)| fence.as_ref() != newest);
-    // If successive owners leave a boundary behind, keep the time at which the first one did.
-    let since = |active: Option<&str>| {
-        let continued = before.owner.as_ref().filter(|owner| match active {
-            Some(holder) => {
-                owner.grant == OwnerGrant::Active
-                    && before.epoch >= epoch
-                    && owner.holder == Some(holder_column(holder))
-            }
-            None => owner.grant != OwnerGrant::Active,
-        });
-        continued.map_or_else(|| text::truncate_to_seconds(now), |owner| owner.since.0)
-    };
+
+    let since = |active_holder: Option<&str>| state_since(before, epoch, active_holder, now);
+
     let mut owned = match (newest, behind) {
         (Some(newest), Some(behind)) => taken_in_part(newest, behind, since(None), now),
         (Some((epoch, holder)), None) if !holder.is_empty() => {
@@ -90,13 +82,11 @@ pub fn external_ownership(
             None,
         ),
     };
-    let refused = facts.refusing.map(|name| {
-        format!(
-            "write boundary {name:?} refuses every new owner. If {} was restored or reset, its fencing \
-             tokens are too low: run fencedlock recover",
-            facts.system
-        )
-    });
+
+    let refused = facts
+        .refusing
+        .map(|name| takes_refused_message(facts, name));
+
     if let Some(message) = refused.as_ref().filter(|_| owned.stuck.is_none()) {
         owned.active = ConditionDraft::new(
             on_lock::EPOCH_ACTIVE,
@@ -104,7 +94,7 @@ pub fn external_ownership(
             reason::TAKES_REFUSED,
             message,
         );
-        // The fence names a former owner. The holder that is being refused is unknown.
+        // The fence names a former owner. The worker that is being refused is unknown.
         owned.status = Some(owner_status(
             OwnerGrant::Blocked,
             since(None),
@@ -113,17 +103,44 @@ pub fn external_ownership(
         ));
         owned.stuck = Some((reason::TAKES_REFUSED, message.clone()));
     }
-    let (behind, went_back) = (
-        behind.map(|(name, _)| name.clone()),
-        rollback(epoch, before.epoch),
-    );
+
     ExternalOwnership {
         owned,
         epoch: epoch.max(before.epoch),
-        behind,
-        went_back,
+        behind: behind.map(|(name, _)| name.clone()),
+        went_back: rollback(epoch, before.epoch),
         refused,
     }
+}
+
+/// The start of the owner's current state. `active_holder` is the owner's identity if it has taken every fence.
+///
+/// If successive owners leave a boundary behind, this remains the time at which the first one did.
+fn state_since(
+    before: &FencedLockStatus,
+    epoch: Option<Epoch>,
+    active_holder: Option<&str>,
+    now: Timestamp,
+) -> Timestamp {
+    let continued = before.owner.as_ref().filter(|owner| match active_holder {
+        Some(holder) => {
+            owner.grant == OwnerGrant::Active
+                && before.epoch >= epoch
+                && owner.holder == Some(holder_column(holder))
+        }
+        None => owner.grant != OwnerGrant::Active,
+    });
+
+    continued.map_or_else(|| text::truncate_to_seconds(now), |owner| owner.since.0)
+}
+
+/// Describes the boundary `name`, which refuses the tokens of the lock's service.
+fn takes_refused_message(facts: &ExternalOwnerFacts<'_>, name: &str) -> String {
+    format!(
+        "write boundary {name:?} refuses every new owner. If {} was restored or reset, its fencing \
+             tokens are too low: run fencedlock recover",
+        facts.system
+    )
 }
 
 fn ownership(
@@ -149,6 +166,7 @@ fn taken_in_part(
     now: Timestamp,
 ) -> Ownership {
     let description = lagging_fence_message(*epoch, holder, name, fence.as_ref());
+
     let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
     let is_stuck = due <= now;
     let grant = if is_stuck {
@@ -157,6 +175,7 @@ fn taken_in_part(
         OwnerGrant::Pending
     };
     let status = owner_status(grant, since, holder, Some(name));
+
     Ownership {
         stuck: is_stuck.then(|| {
             (
@@ -198,6 +217,7 @@ fn not_taken_message(facts: &ExternalOwnerFacts<'_>, closed_at: Option<Epoch>) -
             facts.system, facts.lock
         );
     };
+
     let cause = facts
         .closed_because
         .map(|cause| format!(" ({})", shorten(cause, 240)))
@@ -216,6 +236,7 @@ fn lagging_fence_message(
         || "no epoch".to_owned(),
         |(epoch, _)| format!("epoch {epoch}"),
     );
+
     if holder.is_empty() {
         format!(
             "epoch {epoch} admits no writer, and write boundary {name:?} is at {position}: the operator \

@@ -93,84 +93,21 @@ pub fn evaluate(
     permissions: &Permissions<impl Borrow<Writable>>,
     guards: impl Fn(&GuardId) -> Vec<Guard>,
 ) -> (Coverage, Gaps) {
-    let own_ids = declared_ids(namespace, name, spec);
-    let own_guard = Guard::new(namespace, name, spec, false);
-    let mut plans = BTreeMap::new();
-    let [
-        mut by_same_lock,
-        mut by_other_locks,
-        mut harmless,
-        mut uncovered,
-        mut awaiting_proof,
-        mut unguarded,
-    ] = [const { BTreeSet::new() }; 6];
-    // A ServiceAccount boundary covers its own lock only: another lock's owner may be this one's former
-    // owner.
-    let is_same_lock = |guard: &Guard| guard.has_lock_of(&own_guard);
-    let account_guard = match permissions.writers.as_slice() {
-        [writer] if spec.declares(|kind| kind.has_rbac_coverage) => {
-            guards(&GuardId::account(writer))
-                .into_iter()
-                .find(is_same_lock)
-        }
-        _ => None,
-    };
-    for writable in permissions
-        .writable
-        .iter()
-        .flatten()
-        .map(Borrow::<Writable>::borrow)
-    {
-        let applies =
-            |guard: &Guard| guard.applies_to(&own_guard, &permissions.writers, &writable.target);
-        if applies(&own_guard) && writable.guard_ids.iter().any(|id| own_ids.contains(id)) {
-            continue;
-        }
-        let target = writable.target.display(namespace);
-        let guards: BTreeSet<_> = writable
-            .guard_ids
-            .iter()
-            .flat_map(&guards)
-            .filter(applies)
-            .collect();
-        // The boundary's own trigger, on a table of a wildcard.
-        if guards
-            .iter()
-            .any(|guard| is_same_lock(guard) && guard.boundary == name)
-        {
-            continue;
-        }
-        let with_lock =
-            |guard: &Guard| format!("{target} (lock {}/{})", guard.namespace, guard.lock);
-        // A boundary of the same lock needs no proof here: the lock's verdict already depends on it.
-        if let Some(guard) = guards
-            .iter()
-            .find(|guard| is_same_lock(guard))
-            .or(account_guard.as_ref())
-        {
-            by_same_lock.insert(format!("{target} (boundary {})", guard.boundary));
-        } else if let Some(guard) = guards.iter().find(|guard| guard.is_proven) {
-            by_other_locks.insert(with_lock(guard));
-        } else if is_harmless(namespace, spec, writable) {
-            harmless.insert(target);
-        } else {
-            awaiting_proof.extend(guards.iter().find(|guard| guard.enforces).map(with_lock));
-            unguarded.extend(guards.is_empty().then(|| target.clone()));
-            if let (Target::Sql { schema, name }, Some(plan)) =
-                (&writable.target, &writable.guard_plan)
-            {
-                plans.insert(
-                    target.clone(),
-                    (schema.clone(), name.clone(), GuardPlan::clone(plan)),
-                );
-            }
-            uncovered.insert(target);
-        }
-    }
+    let Classification {
+        by_same_lock,
+        by_other_locks,
+        harmless,
+        uncovered,
+        awaiting_proof,
+        unguarded,
+        mut plans,
+    } = classify(namespace, name, spec, permissions, guards);
+
     let unguarded_count = unguarded.len();
     let unguarded: Vec<_> = unguarded.into_iter().take(MAX_UNGUARDED).collect();
     let is_guess = lacks_writer(spec, &permissions.writers);
     plans.retain(|target, _| unguarded.contains(target) && !is_guess);
+
     let cause = permissions
         .writable
         .as_ref()
@@ -186,6 +123,7 @@ pub fn evaluate(
             .as_ref()
             .map_or_else(|_| Vec::new(), |all| unmatched(namespace, spec, all)),
     };
+
     let coverage = with_fields!(Coverage {
         scope: shorten(&permissions.scope, 256),
         writers: permissions.writers.clone(),
@@ -201,7 +139,127 @@ pub fn evaluate(
                 .chain(permissions.exempt.iter().cloned())
         ),
     });
+
     (coverage, gaps)
+}
+
+/// The writable targets that the boundary's own guard does not cover, by display name.
+#[derive(Default)]
+struct Classification {
+    /// Guarded by another boundary of the same lock.
+    by_same_lock: BTreeSet<String>,
+    /// Guarded by a proven boundary of another lock.
+    by_other_locks: BTreeSet<String>,
+    /// Declared in `spec.harmlessWrites`.
+    harmless: BTreeSet<String>,
+    /// All other targets.
+    uncovered: BTreeSet<String>,
+    /// The uncovered targets whose guard enforces, but is not proven.
+    awaiting_proof: BTreeSet<String>,
+    /// The uncovered targets for which no lock declares a guard.
+    unguarded: BTreeSet<String>,
+    /// The schema, name and plan of each uncovered table that the boundary could list.
+    plans: BTreeMap<String, (String, String, GuardPlan)>,
+}
+
+impl Classification {
+    /// Records an uncovered target, with the `guards` that apply to it but are not proven.
+    fn add_uncovered(&mut self, target: String, writable: &Writable, guards: &BTreeSet<Guard>) {
+        if let Some(guard) = guards.iter().find(|guard| guard.enforces) {
+            self.awaiting_proof.insert(with_lock(&target, guard));
+        }
+        if guards.is_empty() {
+            self.unguarded.insert(target.clone());
+        }
+
+        if let (Target::Sql { schema, name }, Some(plan)) = (&writable.target, &writable.guard_plan)
+        {
+            self.plans.insert(
+                target.clone(),
+                (schema.clone(), name.clone(), GuardPlan::clone(plan)),
+            );
+        }
+
+        self.uncovered.insert(target);
+    }
+}
+
+/// Names a target together with the lock that guards it.
+fn with_lock(target: &str, guard: &Guard) -> String {
+    format!("{target} (lock {}/{})", guard.namespace, guard.lock)
+}
+
+/// Classifies each target that the workers of the boundary `namespace/name` may write.
+fn classify(
+    namespace: &str,
+    name: &str,
+    spec: &WriteBoundarySpec,
+    permissions: &Permissions<impl Borrow<Writable>>,
+    guards: impl Fn(&GuardId) -> Vec<Guard>,
+) -> Classification {
+    let own_ids = declared_ids(namespace, name, spec);
+    let own_guard = Guard::new(namespace, name, spec, false);
+
+    // A ServiceAccount boundary covers its own lock only: another lock's owner may be this one's former
+    // owner.
+    let is_same_lock = |guard: &Guard| guard.has_lock_of(&own_guard);
+    let account_guard = match permissions.writers.as_slice() {
+        [writer] if spec.declares(|kind| kind.has_rbac_coverage) => {
+            guards(&GuardId::account(writer))
+                .into_iter()
+                .find(is_same_lock)
+        }
+        _ => None,
+    };
+
+    let mut classes = Classification::default();
+    for writable in permissions
+        .writable
+        .iter()
+        .flatten()
+        .map(Borrow::<Writable>::borrow)
+    {
+        let applies =
+            |guard: &Guard| guard.applies_to(&own_guard, &permissions.writers, &writable.target);
+        if applies(&own_guard) && writable.guard_ids.iter().any(|id| own_ids.contains(id)) {
+            continue;
+        }
+
+        let target = writable.target.display(namespace);
+        let guards: BTreeSet<_> = writable
+            .guard_ids
+            .iter()
+            .flat_map(&guards)
+            .filter(applies)
+            .collect();
+
+        // The boundary's own trigger, on a table of a wildcard.
+        if guards
+            .iter()
+            .any(|guard| is_same_lock(guard) && guard.boundary == name)
+        {
+            continue;
+        }
+
+        // A boundary of the same lock needs no proof here: the lock's verdict already depends on it.
+        if let Some(guard) = guards
+            .iter()
+            .find(|guard| is_same_lock(guard))
+            .or(account_guard.as_ref())
+        {
+            classes
+                .by_same_lock
+                .insert(format!("{target} (boundary {})", guard.boundary));
+        } else if let Some(guard) = guards.iter().find(|guard| guard.is_proven) {
+            classes.by_other_locks.insert(with_lock(&target, guard));
+        } else if is_harmless(namespace, spec, writable) {
+            classes.harmless.insert(target);
+        } else {
+            classes.add_uncovered(target, writable, &guards);
+        }
+    }
+
+    classes
 }
 
 /// Whether a declared writer is not among those whose permissions were read, so that they prove nothing.
@@ -219,6 +277,7 @@ pub fn is_harmless(namespace: &str, spec: &WriteBoundarySpec, writable: &Writabl
     })
 }
 
+/// The positions of the entries in `spec.harmlessWrites` that match no writable target.
 fn unmatched(
     namespace: &str,
     spec: &WriteBoundarySpec,
@@ -228,6 +287,7 @@ fn unmatched(
         let all = writable.iter().map(Borrow::<Writable>::borrow);
         all.flat_map(|writable| writable.parents.iter().chain([&writable.target]))
     };
+
     let patterns = spec
         .harmless_writes
         .iter()
@@ -244,6 +304,7 @@ pub fn limit_detail(coverage: &Coverage) -> Option<String> {
     if let Some(cause) = &coverage.not_checked {
         return Some(format!("the worker's permissions are unknown: {cause}"));
     }
+
     let targets = coverage.uncovered.as_ref()?.truncated(140);
     let writers = shorten(&coverage.writers.join(" or "), 60);
     let remedy = if coverage.only_awaits_proofs() {
@@ -251,6 +312,7 @@ pub fn limit_detail(coverage: &Coverage) -> Option<String> {
     } else {
         remedy(&coverage.writers)
     };
+
     Some(format!(
         "as {writers}, a former owner can still write {targets}: {remedy}"
     ))

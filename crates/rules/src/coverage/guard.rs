@@ -55,6 +55,7 @@ pub fn declared_ids(namespace: &str, boundary: &str, spec: &WriteBoundarySpec) -
                 .map(|(schema, name)| GuardId::table(namespace, &store_id, schema, name)),
         );
     }
+
     for target in spec
         .object_settings()
         .into_iter()
@@ -69,6 +70,7 @@ pub fn declared_ids(namespace: &str, boundary: &str, spec: &WriteBoundarySpec) -
         );
         ids.push(GuardId::label(namespace, &resource, boundary));
     }
+
     ids
 }
 
@@ -92,13 +94,6 @@ pub struct Guard {
 
 impl Guard {
     pub fn new(namespace: &str, boundary: &str, spec: &WriteBoundarySpec, is_proven: bool) -> Self {
-        let accounts = |exemptions: &[RequestExemption]| {
-            exemptions
-                .iter()
-                .filter_map(|exempt| parse_service_account(&exempt.user))
-                .map(|(namespace, name)| format!("{namespace}/{name}"))
-                .collect()
-        };
         Self {
             namespace: namespace.to_owned(),
             boundary: boundary.to_owned(),
@@ -108,11 +103,15 @@ impl Guard {
             exempt: spec
                 .kubernetes
                 .as_ref()
-                .map_or_else(Vec::new, |kubernetes| accounts(&kubernetes.exemptions)),
+                .map_or_else(Vec::new, |kubernetes| {
+                    exempt_accounts(&kubernetes.exemptions)
+                }),
             status_writers: spec
                 .kubernetes
                 .as_ref()
-                .map_or_else(Vec::new, |kubernetes| accounts(&kubernetes.status_writers)),
+                .map_or_else(Vec::new, |kubernetes| {
+                    exempt_accounts(&kubernetes.status_writers)
+                }),
             checked_roles: spec
                 .sql_tables()
                 .filter(|sql| !sql.shared_with.is_empty())
@@ -141,10 +140,20 @@ impl Guard {
         if let Some(checked) = &self.checked_roles {
             return self.has_lock_of(of) && writers.iter().all(|writer| checked.contains(writer));
         }
+
         let is_status =
             matches!(target, Target::Objects { resource, .. } if resource.ends_with("/status"));
         !writers.iter().any(|writer| {
             self.exempt.contains(writer) || (is_status && self.status_writers.contains(writer))
         })
     }
+}
+
+/// The ServiceAccounts among the exempt users, as `namespace/name`.
+fn exempt_accounts(exemptions: &[RequestExemption]) -> Vec<String> {
+    exemptions
+        .iter()
+        .filter_map(|exempt| parse_service_account(&exempt.user))
+        .map(|(namespace, name)| format!("{namespace}/{name}"))
+        .collect()
 }

@@ -64,6 +64,7 @@ pub fn reason(table: &str) -> Option<&'static str> {
             .strip_suffix('*')
             .map_or(table == *known, |start| table.starts_with(start))
     };
+
     KNOWN
         .iter()
         .find(|(_, names)| names.iter().any(matches))

@@ -40,6 +40,7 @@ pub fn writable(rule: &PolicyRule, namespace: Option<&str>) -> Vec<Writable> {
     if !grants_writes(rule) {
         return Vec::new();
     }
+
     let namespace = namespace.unwrap_or(ANY);
     let any_name = [ANY.to_owned()];
     let names = rule
@@ -47,6 +48,7 @@ pub fn writable(rule: &PolicyRule, namespace: Option<&str>) -> Vec<Writable> {
         .as_deref()
         .filter(|names| !names.is_empty())
         .unwrap_or(&any_name);
+
     let mut targets = Vec::new();
     for group in rule.api_groups.iter().flatten() {
         for resource in rule.resources.iter().flatten() {
@@ -57,6 +59,7 @@ pub fn writable(rule: &PolicyRule, namespace: Option<&str>) -> Vec<Writable> {
             );
         }
     }
+
     targets
 }
 
@@ -69,17 +72,20 @@ fn target(group: &str, resource: &str, namespace: &str, name: &str) -> Option<Wr
     if is_ignored(group, plural) {
         return None;
     }
+
     let resource = qualified_resource(group, plural);
     let objects = |resource: String| Target::Objects {
         resource,
         namespace: namespace.to_owned(),
         name: name.to_owned(),
     };
+
     let is_part_of_object =
         subresource.is_none_or(|subresource| GUARDED_SUBRESOURCES.contains(&subresource));
     // A boundary may list the name `*`, which guards nothing.
     let guard_id =
         (is_part_of_object && name != ANY).then(|| GuardId::object(namespace, &resource, name));
+
     Some(Writable {
         target: objects(subresource.map_or_else(
             || resource.clone(),

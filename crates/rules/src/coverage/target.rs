@@ -63,22 +63,26 @@ impl Target {
 /// The first pattern of `spec.harmlessWrites` that matches everything: any table in a schema that has a
 /// guarded table, or any object of any resource in some namespace. Such a pattern disables the check.
 pub fn catch_all(spec: &WriteBoundarySpec) -> Option<&str> {
-    // No real name contains this character, so only a wildcard matches it.
-    const UNKNOWN: &str = "\0";
-    let is_catch_all = |pattern: &&str| {
-        if let Some(sql) = spec.sql_tables() {
-            return sql
-                .names()
-                .any(|(schema, _)| glob(pattern, &format!("{schema}.{UNKNOWN}")));
-        }
-        let (resources, objects) = pattern.split_once(':').unwrap_or((pattern, ANY));
-        let names = objects.split_once('/').map_or(objects, |(_, names)| names);
-        glob(resources, &qualified_resource(UNKNOWN, UNKNOWN)) && glob(names, UNKNOWN)
-    };
     spec.harmless_writes
         .iter()
         .map(|harmless| harmless.target.as_str())
-        .find(is_catch_all)
+        .find(|pattern| is_catch_all(spec, pattern))
+}
+
+/// Whether a pattern matches a table or object of any name.
+fn is_catch_all(spec: &WriteBoundarySpec, pattern: &str) -> bool {
+    // No real name contains this character, so only a wildcard matches it.
+    const UNKNOWN: &str = "\0";
+
+    if let Some(sql) = spec.sql_tables() {
+        return sql
+            .names()
+            .any(|(schema, _)| glob(pattern, &format!("{schema}.{UNKNOWN}")));
+    }
+
+    let (resources, objects) = pattern.split_once(':').unwrap_or((pattern, ANY));
+    let names = objects.split_once('/').map_or(objects, |(_, names)| names);
+    glob(resources, &qualified_resource(UNKNOWN, UNKNOWN)) && glob(names, UNKNOWN)
 }
 
 /// Matches a pattern whose only special character is `*`. Names may contain `?`, `[` and `\`, which glob
@@ -87,6 +91,7 @@ fn glob(pattern: &str, text: &str) -> bool {
     let Some((prefix, rest)) = pattern.split_once(ANY) else {
         return pattern == text;
     };
+
     let (middle, suffix) = rest.rsplit_once(ANY).unwrap_or(("", rest));
     let Some(text) = text
         .strip_prefix(prefix)
@@ -94,6 +99,7 @@ fn glob(pattern: &str, text: &str) -> bool {
     else {
         return false;
     };
+
     middle
         .split(ANY)
         .try_fold(text, |text, literal| Some(text.split_once(literal)?.1))

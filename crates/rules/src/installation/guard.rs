@@ -77,6 +77,7 @@ impl AdmissionGuard {
         if spec.observes() || !(has_proof || is_relied_on) {
             return None;
         }
+
         if let Some(kubernetes) = spec.object_settings() {
             let by_name = has_proof
                 && kubernetes
@@ -89,6 +90,7 @@ impl AdmissionGuard {
                     .all(|limit| limit.name != LimitName::CreateNotFenced);
             return Some(Self::Objects { by_name });
         }
+
         let pod_namespace = lock.coordinator.lease.as_ref()?.pod_namespace.as_deref();
         Some(Self::Account {
             namespace: pod_namespace.unwrap_or(namespace).to_owned(),
@@ -114,6 +116,7 @@ impl AdmissionGuard {
             .into_iter()
             .filter_map(worst)
             .collect();
+
         if states.contains(&GuardState::InForce) {
             return GuardState::InForce;
         }
@@ -122,60 +125,74 @@ impl AdmissionGuard {
 
     /// The guard's objects, for each release that installs it.
     fn releases<'a>(&'a self, objects: &'a GuardObjects) -> Vec<Vec<Part<'a>>> {
-        let (namespace, name, lock) = match self {
+        match self {
             Self::Account {
                 namespace,
                 name,
                 lock,
-            } => (namespace, name, lock),
-            Self::Objects { by_name } => {
-                let mut parts = Vec::from(Part::policy(OBJECTS_POLICY, |_| true));
-                parts.push(Part::binding(CREATION_BINDING, OBJECTS_POLICY));
-                parts.extend(
-                    by_name
-                        .then(|| Part::policy(NAMED_POLICY, |_| true))
-                        .into_iter()
-                        .flatten(),
-                );
-                return vec![parts];
-            }
-        };
-        let fence = format!("fencedlock-writer.{namespace}.{name}");
-        let enrols = move |binding: &Value| {
-            binding["metadata"]["annotations"]["fencedlock.dev/lock"] == **lock
-                && binding["subjects"][0]["name"] == binding["metadata"]["name"]
-        };
-        let lists_account = move |policy: &Value| {
-            let condition = policy["spec"]["matchConditions"][0]["expression"]
-                .as_str()
-                .unwrap_or_default();
-            condition.contains(&format!("'system:serviceaccount:{namespace}:{name}'"))
-        };
-        let enforces = |role: &Value| contains(&role["rules"][0]["resourceNames"], "mode:Enforce");
-        let bindings = objects
-            .get(&(PartKind::RoleBinding, fence.clone()))
-            .into_iter()
-            .flatten()
-            .flatten();
-        let homes = bindings
-            .filter(|binding| enrols(binding))
-            .filter_map(namespace_of);
-        let releases: Vec<_> = homes
-            .map(|home| {
-                let policy = format!("fencedlock-writers-enforce.{home}");
-                let mut parts = Vec::from(Part::policy(&policy, lists_account));
-                parts.push(Part {
-                    namespace: Some(home),
-                    ..Part::new(PartKind::Role, &fence, enforces)
-                });
-                parts
-            })
-            .collect();
-        if releases.is_empty() {
-            vec![vec![Part::new(PartKind::RoleBinding, &fence, enrols)]]
-        } else {
-            releases
+            } => account_releases(namespace, name, lock, objects),
+            Self::Objects { by_name } => vec![object_guard_parts(*by_name)],
         }
+    }
+}
+
+/// The objects that the guard of Kubernetes objects consists of.
+fn object_guard_parts<'a>(by_name: bool) -> Vec<Part<'a>> {
+    let mut parts = Vec::from(Part::policy(OBJECTS_POLICY, |_| true));
+    parts.push(Part::binding(CREATION_BINDING, OBJECTS_POLICY));
+    if by_name {
+        parts.extend(Part::policy(NAMED_POLICY, |_| true));
+    }
+
+    parts
+}
+
+/// The objects that guard the ServiceAccount `namespace/name`, for each release that enrols it for `lock`. If none
+/// does, the only part is the RoleBinding that would enrol it.
+fn account_releases<'a>(
+    namespace: &'a str,
+    name: &'a str,
+    lock: &'a str,
+    objects: &'a GuardObjects,
+) -> Vec<Vec<Part<'a>>> {
+    let fence = format!("fencedlock-writer.{namespace}.{name}");
+    let enrols = move |binding: &Value| {
+        binding["metadata"]["annotations"]["fencedlock.dev/lock"] == *lock
+            && binding["subjects"][0]["name"] == binding["metadata"]["name"]
+    };
+    let lists_account = move |policy: &Value| {
+        let condition = policy["spec"]["matchConditions"][0]["expression"]
+            .as_str()
+            .unwrap_or_default();
+        condition.contains(&format!("'system:serviceaccount:{namespace}:{name}'"))
+    };
+    let enforces = |role: &Value| contains(&role["rules"][0]["resourceNames"], "mode:Enforce");
+
+    let bindings = objects
+        .get(&(PartKind::RoleBinding, fence.clone()))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let homes = bindings
+        .filter(|binding| enrols(binding))
+        .filter_map(namespace_of);
+
+    let releases: Vec<_> = homes
+        .map(|home| {
+            let policy = format!("fencedlock-writers-enforce.{home}");
+            let mut parts = Vec::from(Part::policy(&policy, lists_account));
+            parts.push(Part {
+                namespace: Some(home),
+                ..Part::new(PartKind::Role, &fence, enforces)
+            });
+            parts
+        })
+        .collect();
+
+    if releases.is_empty() {
+        vec![vec![Part::new(PartKind::RoleBinding, &fence, enrols)]]
+    } else {
+        releases
     }
 }
 
@@ -224,6 +241,7 @@ impl<'a> Part<'a> {
             Some(Err(cause)) => return GuardState::Unchecked(cause.clone()),
             None => return unread(),
         };
+
         let defect = if found.is_empty() {
             "is missing"
         } else {
@@ -232,6 +250,7 @@ impl<'a> Part<'a> {
         if found.into_iter().any(is_effective) {
             return GuardState::InForce;
         }
+
         GuardState::NotInForce(format!(
             "{kind:?} {name:?} {defect}, so former owners can write: install the chart again (helm upgrade \
              --install), and check that the operator runs"

@@ -32,6 +32,7 @@ pub fn metadata(namespaces: &[String]) -> ObjectMeta {
     } else {
         format!("-{}", &sha256(&list)[..10])
     };
+
     ObjectMeta {
         name: Some(format!("{NAME_PREFIX}{suffix}")),
         labels: Some(BTreeMap::from([(
@@ -84,6 +85,7 @@ pub fn rolled_back<'a>(heartbeat: &Lease, deployments: &'a [Deployment]) -> Opti
     {
         return None;
     }
+
     own.into_iter()
         .find(|deployment| runs_without_heartbeat(deployment))
 }
@@ -96,6 +98,7 @@ fn served_namespaces(deployment: &Deployment) -> Vec<String> {
     let containers = pods.flat_map(|pod| &pod.containers);
     let mut variables = containers.flat_map(|container| container.env.iter().flatten());
     let variable = variables.find(|variable| variable.name == "FENCEDLOCK_NAMESPACES");
+
     let list = variable
         .and_then(|variable| variable.value.as_deref())
         .unwrap_or_default();
@@ -179,6 +182,7 @@ pub(super) fn liveness<'a>(
     if heartbeats().any(OperatorLease::is_held) {
         return Liveness::Running;
     }
+
     let has_heartbeat = |holder: &str| {
         leases
             .iter()
@@ -192,6 +196,7 @@ pub(super) fn liveness<'a>(
             home: &election.namespace,
         };
     }
+
     match heartbeats()
         .filter_map(|lease| Some((lease.expired_at?, &lease.namespace)))
         .max()

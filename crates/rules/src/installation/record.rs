@@ -107,13 +107,13 @@ impl RecordedGuard {
             lock,
             ..
         } = self;
+
         let targets = printable(&shorten(&self.targets, 2 * MAX_TARGET));
         let guard =
             format!("the {type_} guard of WriteBoundary {namespace}/{boundary} on {targets}");
-        let (effect, removal) = (
-            "refuses the writes of every owner after the last one",
-            self.removal(),
-        );
+        let effect = "refuses the writes of every owner after the last one";
+        let removal = self.removal();
+
         match missing {
             Missing::Lock if type_.kind().after_deletion == AfterDeletion::Opens => format!(
                 "{guard} has lost its FencedLock {lock:?}, and {effect}. Create the lock again, or delete the \

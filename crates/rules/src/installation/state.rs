@@ -79,6 +79,7 @@ impl Installation {
                 "cannot tell whether an operator is running: {cause}"
             ))],
         };
+
         let causes: BTreeSet<_> = self
             .guards
             .values()
@@ -95,6 +96,7 @@ impl Installation {
                 "cannot tell whether the admission policies are still in force: {cause}"
             ))
         }));
+
         notes
     }
 }
@@ -107,6 +109,7 @@ fn operator_note(liveness: Liveness<'_>, namespaces: &[&str]) -> Option<Note> {
         "namespaces"
     };
     let scope = format!("{noun} {}{}", named.join(", "), and_more(others.len()));
+
     let text = match liveness {
         Liveness::Running => return None,
         Liveness::Stopped { home, since } => format!(
@@ -122,6 +125,7 @@ fn operator_note(liveness: Liveness<'_>, namespaces: &[&str]) -> Option<Note> {
              version or lacks the permission: install or upgrade the chart"
         ),
     };
+
     Some(Note {
         is_outage: matches!(liveness, Liveness::Stopped { .. }),
         text,

@@ -31,7 +31,7 @@ pub struct Checks<'a> {
     pub field_errors: &'a [FieldError],
     /// `spec.external.refusesBy`.
     pub refuses_by: Option<ReceiverCheck>,
-    /// Whether the findings are those of the latest examination. Otherwise the status may record further ones.
+    /// Whether the findings come from the latest attempt at a proof. Otherwise the status may record further ones.
     pub is_examined: bool,
     pub gaps: Option<&'a Gaps>,
     /// The operator's user name in Kubernetes.
@@ -44,14 +44,14 @@ pub struct Checks<'a> {
     pub other_locks: &'a [String],
 }
 
-/// The conditions that record the findings of an earlier examination.
+/// The conditions that record the findings of an earlier attempt at a proof.
 const RECORDED_CONDITIONS: [&str; 3] = [
     on_boundary::GUARD_INSTALLED,
     on_boundary::BYPASS_FREE,
     on_boundary::FENCE_DURABLE,
 ];
 
-/// The other conditions that describe a problem when they are false. Each can outlast an examination.
+/// The other conditions that describe a problem when they are false. Each can outlast an attempt at a proof.
 const OTHER_CONDITIONS: [&str; 5] = [
     on_boundary::REACHABLE,
     on_boundary::WRITERS_LISTED,
@@ -75,101 +75,39 @@ pub fn of_boundary(
         .iter()
         .map(|error| Problem::new(reason::FIELD_INVALID, error.to_string()));
     let mut problems: Vec<_> = invalid.chain(of_spec(boundary, checks)).collect();
-    // A diagnosis also lists the limits that the spec accepts.
-    let accepted = placeholders::complete_acceptance(&boundary.spec)
-        .map_or(&[][..], |accepted| &accepted.covers);
-    let is_open = |problem: &Problem| {
-        accepted
-            .iter()
-            .all(|limit| limit.to_string() != problem.reason)
-    };
-    problems.extend(findings.problems().into_iter().filter(is_open));
+
+    problems.extend(unaccepted_problems(boundary, findings));
+
     let verdict = of_verdict(status);
-    let recorded_cause = verdict
-        .as_ref()
-        .filter(|verdict| verdict.reason == reason::INCONCLUSIVE);
-    let recorded_cause =
-        recorded_cause.map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
-    let cause = findings
-        .unproven()
-        .map(|(obstacle, finding)| (obstacle, finding.message.as_str()))
-        .or(recorded_cause);
-    let unfinished = cause.and_then(|cause| of_unfinished_check(boundary, status, cause, checks));
+    let unfinished = obstacle_to_proof(findings, verdict.as_ref())
+        .and_then(|cause| of_unfinished_check(boundary, status, cause, checks));
     let has_store_problem = unfinished
         .as_ref()
         .is_some_and(|problem| urgency(&problem.reason) == Priority::Store);
-
-    // The verdict names a failed probe, unless it only follows from another finding.
-    let defects = [
-        Reason::GuardAltered,
-        Reason::TargetShared,
-        Reason::NotDurable,
-        Reason::CannotTerminate,
-    ];
-    let defects = defects
-        .iter()
-        .filter_map(|reason| findings.first(reason)?.problem());
-    let conditions = RECORDED_CONDITIONS
-        .into_iter()
-        .filter(|_| !checks.is_examined)
-        .chain(OTHER_CONDITIONS)
-        .filter(|type_| is_false(&status.conditions, type_))
-        // A rejected certificate also makes the store look unreachable.
-        .filter(|type_| !(has_store_problem && *type_ == on_boundary::REACHABLE))
-        .filter_map(|type_| find(&status.conditions, type_))
-        .map(|condition| Problem::new(&condition.reason, &condition.message));
-    let is_accepted = |name| {
-        status
-            .limits
-            .iter()
-            .any(|limit| limit.name == name && limit.accepted)
-    };
-    let limits = findings
-        .limits()
-        .filter(|(name, _)| name.blocks() && !is_accepted(*name));
     let observing = boundary
         .spec
         .observes()
         .then(|| Problem::new(reason::OBSERVING, OBSERVING));
-    for problem in unfinished
+    let further = unfinished
         .into_iter()
-        .chain(defects)
-        .chain(conditions)
-        .chain(observing)
-    {
+        .chain(defects(findings))
+        .chain(of_conditions(status, checks, has_store_problem))
+        .chain(observing);
+    for problem in further {
         add_if_new(&mut problems, problem);
     }
-    for (name, limit) in limits {
-        if problems
-            .iter()
-            .all(|known| known.reason != name.to_string())
-        {
-            problems.extend(of_limit(
-                boundary,
-                status,
-                (name, limit),
-                checks.gaps,
-                &problems,
-            ));
-        }
-    }
+
+    add_limits(boundary, status, findings, checks.gaps, &mut problems);
     if let Some(gaps) = checks.gaps {
         for problem in &mut problems {
             coverage::confirm_correction(boundary, gaps, problem);
         }
     }
-    let is_explained = problems
-        .iter()
-        .any(|problem| urgency(&problem.reason) < Priority::NextStep);
-    let is_vague = |reason: &str| {
-        matches!(
-            reason,
-            reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED | reason::PROOF_PENDING
-        )
-    };
-    if let Some(verdict) = verdict.filter(|verdict| !(is_explained && is_vague(&verdict.reason))) {
-        add_if_new(&mut problems, verdict);
+
+    if let Some(verdict) = verdict {
+        add_verdict(&mut problems, verdict);
     }
+
     // Added only now, because they explain no verdict.
     problems.extend(checks.shared_writer.cloned());
     problems.extend(checks.lockout.cloned());
@@ -179,11 +117,118 @@ pub fn of_boundary(
             .iter()
             .flat_map(|gaps| coverage::unmatched(boundary, gaps)),
     );
+
     complete_fixes(boundary, checks.refuses_by, &mut problems);
     list::sort(&mut problems, |_| {
         status.verdict == Some(BoundaryVerdict::Violated)
     });
     problems
+}
+
+/// The problems among the findings, without the limits that the spec accepts. A diagnosis lists those too.
+fn unaccepted_problems(boundary: &WriteBoundary, findings: &Findings) -> Vec<Problem> {
+    let accepted = placeholders::complete_acceptance(&boundary.spec)
+        .map_or(&[][..], |accepted| &accepted.covers);
+    let is_open = |problem: &Problem| {
+        accepted
+            .iter()
+            .all(|limit| limit.to_string() != problem.reason)
+    };
+
+    findings.problems().into_iter().filter(is_open).collect()
+}
+
+/// Why there is no new proof: the cause among the findings, or else that of an inconclusive verdict.
+fn obstacle_to_proof<'a>(
+    findings: &'a Findings,
+    verdict: Option<&'a Problem>,
+) -> Option<(Obstacle, &'a str)> {
+    let recorded_cause = verdict
+        .filter(|verdict| verdict.reason == reason::INCONCLUSIVE)
+        .map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
+
+    findings
+        .unproven()
+        .map(|(obstacle, finding)| (obstacle, finding.message.as_str()))
+        .or(recorded_cause)
+}
+
+/// The first finding for each kind of defect in the guard or its store.
+fn defects(findings: &Findings) -> Vec<Problem> {
+    // The verdict names a failed probe, unless it only follows from another finding.
+    let defects = [
+        Reason::GuardAltered,
+        Reason::TargetShared,
+        Reason::NotDurable,
+        Reason::CannotTerminate,
+    ];
+
+    defects
+        .iter()
+        .filter_map(|reason| findings.first(reason)?.problem())
+        .collect()
+}
+
+/// A problem for each false condition of the status.
+fn of_conditions(
+    status: &WriteBoundaryStatus,
+    checks: &Checks<'_>,
+    has_store_problem: bool,
+) -> Vec<Problem> {
+    RECORDED_CONDITIONS
+        .into_iter()
+        .filter(|_| !checks.is_examined)
+        .chain(OTHER_CONDITIONS)
+        .filter(|type_| is_false(&status.conditions, type_))
+        // A rejected certificate also makes the store look unreachable.
+        .filter(|type_| !(has_store_problem && *type_ == on_boundary::REACHABLE))
+        .filter_map(|type_| find(&status.conditions, type_))
+        .map(|condition| Problem::new(&condition.reason, &condition.message))
+        .collect()
+}
+
+/// Adds the limits that block the verdict, unless `problems` has them already.
+fn add_limits(
+    boundary: &WriteBoundary,
+    status: &WriteBoundaryStatus,
+    findings: &Findings,
+    gaps: Option<&Gaps>,
+    problems: &mut Vec<Problem>,
+) {
+    let is_accepted = |name| {
+        status
+            .limits
+            .iter()
+            .any(|limit| limit.name == name && limit.accepted)
+    };
+    let limits = findings
+        .limits()
+        .filter(|(name, _)| name.blocks() && !is_accepted(*name));
+
+    for (name, limit) in limits {
+        if problems
+            .iter()
+            .all(|known| known.reason != name.to_string())
+        {
+            let described = of_limit(boundary, status, (name, limit), gaps, problems);
+            problems.extend(described);
+        }
+    }
+}
+
+/// Adds the verdict's own problem, unless its reason is a general one and another problem gives the cause.
+fn add_verdict(problems: &mut Vec<Problem>, verdict: Problem) {
+    let is_explained = problems
+        .iter()
+        .any(|problem| urgency(&problem.reason) < Priority::NextStep);
+    let is_vague = matches!(
+        verdict.reason.as_str(),
+        reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED | reason::PROOF_PENDING
+    );
+
+    if !(is_explained && is_vague) {
+        add_if_new(problems, verdict);
+    }
 }
 
 /// The problems of a recorded status, each with the boundary's name. An earlier operator records none, and a
@@ -192,6 +237,7 @@ pub fn current(boundary: &WriteBoundary, recorded: &[Problem]) -> Vec<Problem> {
     let Some(status) = &boundary.status else {
         return Vec::new();
     };
+
     let mut problems = recorded.to_vec();
     if recorded.is_empty() {
         problems = of_boundary(
@@ -205,6 +251,7 @@ pub fn current(boundary: &WriteBoundary, recorded: &[Problem]) -> Vec<Problem> {
     {
         add_if_new(&mut problems, verdict);
     }
+
     for problem in &mut problems {
         problem.boundary.clone_from(&boundary.metadata.name);
     }
@@ -222,6 +269,7 @@ fn of_spec(boundary: &WriteBoundary, checks: &Checks<'_>) -> Vec<Problem> {
         );
         Problem::new(reason::LOCK_NOT_FOUND, message)
     });
+
     let placeholders = placeholders::all(&boundary.spec).into_iter();
     mistyped
         .into_iter()
@@ -229,12 +277,14 @@ fn of_spec(boundary: &WriteBoundary, checks: &Checks<'_>) -> Vec<Problem> {
         .collect()
 }
 
+/// Adds a problem unless one with the same reason is listed.
 pub(super) fn add_if_new(problems: &mut Vec<Problem>, problem: Problem) {
     if problems.iter().all(|known| known.reason != problem.reason) {
         problems.push(problem);
     }
 }
 
+/// The problem that a verdict below `RiskAccepted` states itself.
 fn of_verdict(status: &WriteBoundaryStatus) -> Option<Problem> {
     status
         .verdict
@@ -244,6 +294,7 @@ fn of_verdict(status: &WriteBoundaryStatus) -> Option<Problem> {
     Some(Problem::new(status.reason.as_deref()?, message))
 }
 
+/// The problem of an attempt at a proof that met an obstacle, with the fix if the cause is a set-up mistake.
 fn of_unfinished_check(
     boundary: &WriteBoundary,
     status: &WriteBoundaryStatus,
@@ -253,6 +304,7 @@ fn of_unfinished_check(
     if reason != reason::INCONCLUSIVE {
         return Some(Problem::new(reason, cause));
     }
+
     // A timeout is no problem while the last proof counts, and the condition `Reachable` describes an outage.
     let matters = status.verdict < Some(BoundaryVerdict::RiskAccepted)
         && !is_false(&status.conditions, on_boundary::REACHABLE);
@@ -261,6 +313,7 @@ fn of_unfinished_check(
         .or_else(|| matters.then(|| Problem::new(reason, cause)))
 }
 
+/// The problems for one limit that is not accepted. `known` are those that are listed already.
 fn of_limit(
     boundary: &WriteBoundary,
     status: &WriteBoundaryStatus,
@@ -270,11 +323,13 @@ fn of_limit(
 ) -> Vec<Problem> {
     let detail = shorten(&limit.message, MAX_MESSAGE);
     let problem = |message: String| Problem::new(&name.to_string(), message);
+
     let gaps =
         gaps.filter(|gaps| name == LimitName::WritesNotCovered && !gaps.unguarded.is_empty());
     if let Some((gaps, coverage)) = gaps.zip(status.coverage.as_ref()) {
         return coverage::uncovered(boundary, &coverage.writers, gaps, known);
     }
+
     vec![match name {
         LimitName::WritesNotCovered | LimitName::NoClaimSeen => problem(detail),
         _ if limit.fix.is_some() => problem(detail).with_fix(limit.fix.clone()),

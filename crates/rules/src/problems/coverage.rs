@@ -31,6 +31,7 @@ pub(super) fn uncovered(
         .iter()
         .filter_map(|problem| meant_table(boundary, problem))
         .collect();
+
     let room = boundary
         .spec
         .sql_tables()
@@ -44,6 +45,7 @@ pub(super) fn uncovered(
         can_guard(boundary, gaps, target) && !is_meant_to_be_harmless(boundary, gaps, target)
     };
     let guardable: Vec<_> = others.extract_if(.., is_guardable).take(room).collect();
+
     let describe = |targets: &[&String], omitted: usize, next_step: &str| {
         let names = examples(targets, targets.len() + omitted, MAX_NAMES);
         let message = format!(
@@ -52,6 +54,7 @@ pub(super) fn uncovered(
         );
         Problem::new(&LimitName::WritesNotCovered.to_string(), message)
     };
+
     let mut problems = Vec::new();
     if let Some(sql) = boundary.spec.sql_tables().filter(|_| !guardable.is_empty()) {
         let next_step = format!(
@@ -60,16 +63,18 @@ pub(super) fn uncovered(
         );
         problems.push(describe(&guardable, 0, &next_step).with_fix(guard(sql, gaps, &guardable)));
     }
+
     if !others.is_empty() {
         let next_step = remedy(writers).to_owned() + &lockout(gaps, &others).unwrap_or_default();
         let omitted = gaps.unguarded_count - gaps.unguarded.len();
         let fix = declare_harmless(boundary, gaps, &others).filter(|_| !gaps.is_guess);
         problems.push(describe(&others, omitted, &next_step).with_fix(fix));
     }
+
     problems
 }
 
-/// Drops the caution of a table's correction if the workers may write that table, and nobody else does.
+/// Drops the caution of a table's correction if the workers may write that table, and no other login may.
 pub(super) fn confirm_correction(boundary: &WriteBoundary, gaps: &Gaps, problem: &mut Problem) {
     let meant = meant_table(boundary, problem).filter(|table| can_guard(boundary, gaps, table));
     if let (Some(table), Some(fix)) = (meant, &mut problem.fix) {
@@ -107,6 +112,7 @@ fn can_guard(boundary: &WriteBoundary, gaps: &Gaps, target: &str) -> bool {
         })
 }
 
+/// The path of the spec's list of tables, such as `spec.postgres.tables`.
 fn list_field(sql: SqlTables<'_>) -> String {
     format!(
         "{}.{}",
@@ -119,6 +125,7 @@ fn list_field(sql: SqlTables<'_>) -> String {
     )
 }
 
+/// The fix that adds these tables to the boundary. `None` if its SQL cannot hold every grant that they need.
 fn guard(sql: SqlTables<'_>, gaps: &Gaps, tables: &[&String]) -> Option<Fix> {
     let plans = tables.iter().filter_map(|table| gaps.plans.get(*table));
     let entries = plans
@@ -130,6 +137,7 @@ fn guard(sql: SqlTables<'_>, gaps: &Gaps, tables: &[&String]) -> Option<Fix> {
     );
     let mut fix = Fix::spec(&object["spec"])?;
     fix.sql = grants(gaps, tables);
+
     // Without a grant, the operator could not install the trigger, and the next owner would wait.
     let mut needed = tables
         .iter()
@@ -145,6 +153,7 @@ fn guard(sql: SqlTables<'_>, gaps: &Gaps, tables: &[&String]) -> Option<Fix> {
         .then_some(fix)
 }
 
+/// The statements that let the operator guard these tables, each once.
 fn grants(gaps: &Gaps, tables: &[&String]) -> Option<String> {
     let mut statements = Vec::new();
     for grant in tables
@@ -156,6 +165,7 @@ fn grants(gaps: &Gaps, tables: &[&String]) -> Option<String> {
             statements.push(grant.clone());
         }
     }
+
     Fix::sql(statements)?.sql
 }
 
@@ -171,7 +181,8 @@ fn lockout(gaps: &Gaps, targets: &[&String]) -> Option<String> {
     })
 }
 
-/// Revoking the permission or guarding such a target could stop the application. This changes no write.
+/// The fix that adds the targets to `spec.harmlessWrites`. Unlike a guard or a revoked permission, it refuses no
+/// write, so it cannot stop the application.
 fn declare_harmless(boundary: &WriteBoundary, gaps: &Gaps, targets: &[&String]) -> Option<Fix> {
     let has_entry = |target: &str| {
         boundary
@@ -180,16 +191,19 @@ fn declare_harmless(boundary: &WriteBoundary, gaps: &Gaps, targets: &[&String]) 
             .iter()
             .any(|entry| entry.target == target)
     };
+
     let entries: Vec<_> = targets
         .iter()
         .filter(|target| !has_entry(target) && !is_meant_to_be_harmless(boundary, gaps, target))
         .map(|target| json!({"target": target, "reason": REASON_TO_WRITE}))
         .collect();
+
     Fix::spec(&json!({"harmlessWrites": entries}))
         .filter(|_| !entries.is_empty())
         .map(Fix::accepting_risk)
 }
 
+/// Whether an entry of `spec.harmlessWrites` names the target, but lacks its schema.
 fn is_meant_to_be_harmless(boundary: &WriteBoundary, gaps: &Gaps, target: &str) -> bool {
     gaps.unmatched
         .iter()
@@ -198,23 +212,30 @@ fn is_meant_to_be_harmless(boundary: &WriteBoundary, gaps: &Gaps, target: &str) 
 
 /// Describes each entry of `spec.harmlessWrites` that matches nothing.
 pub(super) fn unmatched(boundary: &WriteBoundary, gaps: &Gaps) -> Vec<Problem> {
-    let describe = |&index: &usize| {
-        let pattern = &boundary.spec.harmless_writes.get(index)?.target;
-        let meant = meant_target(boundary, index, gaps);
-        let next_step = meant.map_or_else(
-            || "correct it, or remove it".to_owned(),
-            |target| format!("name the table with its schema, as {target:?}"),
-        );
-        let message = format!(
-            "spec.harmlessWrites[{index}]: {pattern:?} matches nothing that the worker may write: {next_step}"
-        );
-        let path = format!("/spec/harmlessWrites/{index}/target");
-        let fix = meant
-            .and_then(|target| Fix::correction(&[(path, pattern, target)]))
-            .map(Fix::accepting_risk);
-        Some(Problem::new(reason::NOTHING_MATCHED, message).with_fix(fix))
-    };
-    gaps.unmatched.iter().filter_map(describe).collect()
+    gaps.unmatched
+        .iter()
+        .filter_map(|&index| unmatched_entry(boundary, gaps, index))
+        .collect()
+}
+
+/// The problem of the entry at `index`, with a correction if it only lacks the table's schema.
+fn unmatched_entry(boundary: &WriteBoundary, gaps: &Gaps, index: usize) -> Option<Problem> {
+    let pattern = &boundary.spec.harmless_writes.get(index)?.target;
+    let meant = meant_target(boundary, index, gaps);
+
+    let next_step = meant.map_or_else(
+        || "correct it, or remove it".to_owned(),
+        |target| format!("name the table with its schema, as {target:?}"),
+    );
+    let message = format!(
+        "spec.harmlessWrites[{index}]: {pattern:?} matches nothing that the worker may write: {next_step}"
+    );
+
+    let path = format!("/spec/harmlessWrites/{index}/target");
+    let fix = meant
+        .and_then(|target| Fix::correction(&[(path, pattern, target)]))
+        .map(Fix::accepting_risk);
+    Some(Problem::new(reason::NOTHING_MATCHED, message).with_fix(fix))
 }
 
 /// The only uncovered table that has an entry's text as its name.
@@ -226,6 +247,7 @@ fn meant_target<'a>(boundary: &WriteBoundary, index: usize, gaps: &'a Gaps) -> O
             .split_once('.')
             .is_some_and(|(_, table)| table == name)
     });
+
     candidates
         .next()
         .filter(|_| candidates.next().is_none())

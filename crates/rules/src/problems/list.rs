@@ -105,12 +105,14 @@ pub fn bounded(mut problems: Vec<Problem>, bounds: Bounds) -> Vec<Problem> {
     for problem in &mut problems {
         problem.message = shorten(&printable(&problem.message), MAX_MESSAGE);
     }
+
     let mut bytes = 0;
     let fits = |problem: &&Problem| {
         bytes += serde_json::to_string(problem).map_or(0, |text| text.len());
         bytes <= bounds.bytes
     };
     let fitting = problems.iter().take(bounds.count).take_while(fits).count();
+
     if fitting < problems.len() {
         let omitted = problems.split_off(fitting.clamp(1, bounds.count - 1)).len();
         let message = format!(
@@ -119,6 +121,7 @@ pub fn bounded(mut problems: Vec<Problem>, bounds: Bounds) -> Vec<Problem> {
         );
         problems.extend((omitted > 0).then(|| Problem::new(reason::MORE_PROBLEMS, message)));
     }
+
     problems
 }
 

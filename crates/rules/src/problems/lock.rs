@@ -33,6 +33,7 @@ pub fn of_lock(
             "no operator has evaluated this lock: run fencedlock check",
         )];
     };
+
     let mut problems = Vec::new();
     if status.observed_generation != lock.metadata.generation {
         problems.push(Problem::new(
@@ -40,6 +41,7 @@ pub fn of_lock(
             "the verdict is for an earlier generation of the spec",
         ));
     }
+
     if verdict == Verdict::NotRequired {
         // The lock needs no guard, but one that it has can still lock an application out.
         problems.extend(
@@ -51,23 +53,12 @@ pub fn of_lock(
         problems.extend(registration(lock, status, &inherited));
         problems.extend(inherited);
     }
+
     problems.extend(stopped_owner(status, &problems));
-    let rollback = find(&status.conditions, on_lock::EPOCH_MONOTONIC)
-        .filter(|_| is_false(&status.conditions, on_lock::EPOCH_MONOTONIC));
-    let has_store_problem = problems
-        .iter()
-        .any(|problem| urgency(&problem.reason) == Priority::Store);
-    for condition in rollback.into_iter().chain(recorded::warnings(status)) {
-        let is_known = problems
-            .iter()
-            .any(|known| known.reason == condition.reason)
-            || has_store_problem && condition.type_ == on_lock::REACHABLE;
-        problems
-            .extend((!is_known).then(|| {
-                Problem::new(&condition.reason, recorded::explanation(status, condition))
-            }));
-    }
+
+    add_false_conditions(status, &mut problems);
     problems.extend(unexplained_verdict(status, &problems));
+
     list::sort(&mut problems, |problem| {
         let entry = status
             .boundaries
@@ -75,13 +66,35 @@ pub fn of_lock(
             .find(|entry| problem.boundary.as_ref() == Some(&entry.name));
         entry.is_some_and(|entry| entry.verdict == Some(BoundaryVerdict::Violated))
     });
+
     if let Some(first) = problems
         .first_mut()
         .filter(|_| recorded::may_still_refuse(status))
     {
         recorded::note_possible_refusal(first);
     }
+
     problems
+}
+
+/// Adds a rollback and the warnings among the lock's conditions, unless `problems` describes them already.
+fn add_false_conditions(status: &FencedLockStatus, problems: &mut Vec<Problem>) {
+    let rollback = find(&status.conditions, on_lock::EPOCH_MONOTONIC)
+        .filter(|_| is_false(&status.conditions, on_lock::EPOCH_MONOTONIC));
+    let has_store_problem = problems
+        .iter()
+        .any(|problem| urgency(&problem.reason) == Priority::Store);
+
+    for condition in rollback.into_iter().chain(recorded::warnings(status)) {
+        let is_known = problems
+            .iter()
+            .any(|known| known.reason == condition.reason)
+            || has_store_problem && condition.type_ == on_lock::REACHABLE;
+        if !is_known {
+            let message = recorded::explanation(status, condition);
+            problems.push(Problem::new(&condition.reason, message));
+        }
+    }
 }
 
 /// The boundaries that refer to the lock but are not listed, and the listed ones that do not exist.
@@ -99,6 +112,7 @@ fn registration(
         });
         entries.map(|entry| entry.name.as_str()).collect()
     };
+
     let mut missing = names(true);
     missing.retain(|name| {
         reports_missing
@@ -106,6 +120,7 @@ fn registration(
                 .iter()
                 .all(|known| known.boundary.as_deref() != Some(name))
     });
+
     of_registration(lock, &missing, &names(false))
 }
 
@@ -115,20 +130,10 @@ pub(super) fn of_registration(
     absent: &[&str],
     unlisted: &[&str],
 ) -> Vec<Problem> {
-    let missing = absent.iter().map(|name| {
-        let meant = typos::nearest(name, unlisted.iter().copied());
-        let message = format!(
-            "this namespace has no WriteBoundary {name:?} that refers to this lock: create it, or remove it from \
-             spec.writeBoundaries{}",
-            meant.map(typos::hint).unwrap_or_default()
-        );
-        let index = lock.spec.write_boundaries.iter().position(|listed| listed == name);
-        let fix = index.zip(meant).and_then(|(index, meant)| {
-            Fix::correction(&[(format!("/spec/writeBoundaries/{index}"), name, meant)])
-        });
-        // A boundary that was deleted by mistake must not disappear from the list.
-        Problem::new(reason::BOUNDARY_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(typos::GUESS)))
-    });
+    let missing = absent
+        .iter()
+        .map(|name| missing_boundary(lock, name, unlisted));
+
     let is_meant = |name: &&str| {
         absent
             .iter()
@@ -145,7 +150,31 @@ pub(super) fn of_registration(
             Problem::new(reason::BOUNDARY_NOT_LISTED, message)
                 .with_fix(Fix::spec(&json!({"writeBoundaries": [name]})))
         });
+
     missing.chain(unlisted).collect()
+}
+
+/// The problem of a listed boundary that does not exist, with a correction if an `unlisted` one has a similar name.
+fn missing_boundary(lock: &FencedLock, name: &str, unlisted: &[&str]) -> Problem {
+    let meant = typos::nearest(name, unlisted.iter().copied());
+    let message = format!(
+        "this namespace has no WriteBoundary {name:?} that refers to this lock: create it, or remove it from \
+             spec.writeBoundaries{}",
+        meant.map(typos::hint).unwrap_or_default()
+    );
+
+    let index = lock
+        .spec
+        .write_boundaries
+        .iter()
+        .position(|listed| listed == name);
+    let fix = index.zip(meant).and_then(|(index, meant)| {
+        Fix::correction(&[(format!("/spec/writeBoundaries/{index}"), name, meant)])
+    });
+
+    // A boundary that was deleted by mistake must not disappear from the list.
+    Problem::new(reason::BOUNDARY_MISSING, message)
+        .with_fix(fix.map(|fix| fix.with_caution(typos::GUESS)))
 }
 
 /// The problem of a boundary that `lock` lists, and that refers to `typed`, which is no lock.
@@ -165,6 +194,7 @@ pub fn mistyped_lock(lock: &str, boundary: &str, typed: &str) -> Problem {
 fn stopped_owner(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem> {
     let owner = status.owner.as_ref().filter(|_| is_owner_stopped(status))?;
     let condition = find(&status.conditions, on_lock::EPOCH_ACTIVE)?;
+
     let is_cause = |problem: &Problem| {
         problem.boundary == owner.waits_for && urgency(&problem.reason) == Priority::Store
     };
@@ -178,6 +208,7 @@ fn stopped_owner(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem
         }
         None => recorded::explanation(status, condition).to_owned(),
     };
+
     Some(Problem::new(&condition.reason, message))
 }
 
@@ -197,6 +228,7 @@ fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<P
         )
     })?;
     let reason = status.reason.as_deref()?;
+
     let has = |reason: &str| known.iter().any(|problem| problem.reason == reason);
     let is_explained = match reason {
         reason::BOUNDARY_INVALID
@@ -214,6 +246,7 @@ fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<P
         reason::NOT_ACTIVATED => is_owner_stopped(status) && !known.is_empty(),
         _ => false,
     };
+
     let message =
         find(&status.conditions, on_lock::COMPLIANT).map_or("", |condition| &condition.message);
     (!is_explained && !has(reason)).then(|| Problem::new(reason, message))
@@ -228,6 +261,7 @@ pub fn holder_name<'a>(lock: &FencedLock, status: &'a FencedLockStatus) -> Optio
         .lease
         .as_ref()
         .is_some_and(|lease| lease.identity == Identity::Auto);
+
     Some(if names_pods {
         without_random_suffix(holder)
     } else {

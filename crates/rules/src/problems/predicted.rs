@@ -59,7 +59,7 @@ pub fn has_database_guard(boundary: &WriteBoundary) -> bool {
 }
 
 impl StoreReading {
-    /// Lists the problems of a boundary that has this `status` without an examination.
+    /// Lists the problems of a boundary that has this `status`, and that the operator has not tried to prove.
     pub fn problems(
         &self,
         boundary: &WriteBoundary,
@@ -67,7 +67,9 @@ impl StoreReading {
         checks: &Checks<'_>,
         now: Timestamp,
     ) -> Vec<Problem> {
-        let (spec, operator) = (&boundary.spec, self.operator.as_deref());
+        let spec = &boundary.spec;
+        let operator = self.operator.as_deref();
+
         let faults = self
             .faults
             .iter()
@@ -76,6 +78,7 @@ impl StoreReading {
             .chain(self.diagnosis.iter().cloned())
             .map(Finding::from)
             .collect();
+
         let (coverage, gaps) = self
             .coverage
             .as_ref()
@@ -85,6 +88,7 @@ impl StoreReading {
         findings
             .extend(uncovered.map(|detail| Finding::limit(LimitName::WritesNotCovered, detail)));
         findings.extend(transactions::limit(spec));
+
         let limit = |(name, _)| Limit {
             name,
             detail: String::new(),
@@ -95,6 +99,7 @@ impl StoreReading {
             coverage: coverage.cloned(),
             ..status.clone()
         };
+
         of_boundary(
             boundary,
             &status,
@@ -109,7 +114,8 @@ impl StoreReading {
     }
 }
 
-/// Adds to a status that the operator could not look past a Secret, where `fencedlock check --filename` can.
+/// If a Secret keeps the operator from reaching the store, adds a note that `fencedlock check --filename` can list
+/// the store's problems.
 pub fn note_unchecked_store(boundary: &WriteBoundary, problems: &mut [Problem]) {
     const NOTE: &str =
         "The store was not checked: fencedlock check -f on the manifests lists its problems too";
@@ -121,6 +127,7 @@ pub fn note_unchecked_store(boundary: &WriteBoundary, problems: &mut [Problem]) 
         problem.reason == reason::SECRET_FORBIDDEN
             || problem.reason == reason::SECRET_KEY_MISSING && has_correction
     };
+
     if let Some(problem) = problems
         .iter_mut()
         .find(can_look_past)
@@ -145,6 +152,7 @@ impl Namespace {
         if other_locks.contains(&boundary.spec.lock_ref.name) {
             other_locks.clear();
         }
+
         let refuses_by = boundary.additions.spec.external.refuses_by;
         let checks = Checks {
             refuses_by,
@@ -160,12 +168,13 @@ impl Namespace {
         for (reason, message) in of_verdict.into_iter().chain(self.expiry(boundary)) {
             add_if_new(&mut problems, Problem::new(reason, message));
         }
+
         complete_fixes(boundary, refuses_by, &mut problems);
         problems.retain(|problem| urgency(&problem.reason) != Priority::NextStep);
         list::sort(&mut problems, |_| false);
         problems
             .into_iter()
-            .map(|problem| at(boundary, problem))
+            .map(|problem| attributed_to(boundary, problem))
             .collect()
     }
 
@@ -176,6 +185,7 @@ impl Namespace {
             ExpiryState::EndsSoon => reason::RISK_ACCEPTANCE_EXPIRES_SOON,
             ExpiryState::Ended => reason::RISK_ACCEPTANCE_EXPIRED,
         };
+
         Some((
             reason,
             format!(
@@ -191,6 +201,7 @@ impl Namespace {
         let lock = self.lock(&spec.lock_ref.name);
         let error = lock
             .and_then(|lock| transactions::lock_error(&lock.spec, spec, &boundary.additions.spec));
+
         let targets = spec.targets();
         let rival = self.boundaries.iter().find(|other| {
             other.spec.lock_ref != spec.lock_ref
@@ -200,6 +211,7 @@ impl Namespace {
                     .iter()
                     .any(|target| targets.contains(target))
         });
+
         boundary::evaluate(&BoundaryVerdictInput {
             spec,
             refuses_by: boundary.additions.spec.external.refuses_by,
@@ -215,7 +227,8 @@ impl Namespace {
 
     /// The problems of one of its locks, apart from those of the lock's boundaries.
     pub fn of_lock(&self, lock: &FencedLock) -> Vec<Problem> {
-        let (name, listed) = (lock.name_any(), &lock.spec.write_boundaries);
+        let name = lock.name_any();
+        let listed = &lock.spec.write_boundaries;
         let own: Vec<_> = self
             .boundaries
             .iter()
@@ -225,7 +238,9 @@ impl Namespace {
             .iter()
             .filter_map(|boundary| boundary.object.metadata.name.as_deref())
             .collect();
-        let (mut problems, mut missing) = (Vec::new(), Vec::new());
+
+        let mut problems = Vec::new();
+        let mut missing = Vec::new();
         for wanted in listed
             .iter()
             .map(String::as_str)
@@ -243,11 +258,13 @@ impl Namespace {
                 None => missing.push(wanted),
             }
         }
+
         let unlisted: Vec<_> = names
             .iter()
             .copied()
             .filter(|name| listed.iter().all(|listed| listed != name))
             .collect();
+
         problems.extend(of_registration(lock, &missing, &unlisted));
         problems.extend(self.of_coordinator(lock, &own, problems.is_empty()));
         problems
@@ -270,24 +287,9 @@ impl Namespace {
                 by_pod: false,
             }),
         });
-        let lease = |lock: &FencedLock| {
-            lock.spec
-                .coordinator
-                .lease
-                .as_ref()
-                .map(|lease| lease.name.clone())
-        };
-        // A lock that is not applied yet has no creation time, and is the newest.
-        let age = |lock: &FencedLock| {
-            (
-                lock.creation_timestamp()
-                    .map_or(Timestamp::MAX, |time| time.0),
-                lock.name_any(),
-            )
-        };
-        let older = self.locks.iter().find(|other| {
-            lease(lock).is_some() && lease(other) == lease(lock) && age(other) < age(lock)
-        });
+
+        let older = self.older_lock_on_same_lease(lock);
+
         let evaluation = lock::evaluate(&LockVerdictInput {
             class: lock.spec.class,
             external_token: lock.spec.compared_token(
@@ -307,6 +309,7 @@ impl Namespace {
             },
             went_back: None,
         });
+
         let is_own = match evaluation.reason {
             reason::NO_BOUNDARY_REGISTERED => is_registered,
             reason::COORDINATOR_GETS_NO_GRANTS
@@ -316,9 +319,31 @@ impl Namespace {
         };
         is_own.then(|| Problem::new(evaluation.reason, evaluation.message))
     }
+
+    /// An older lock that uses the same Lease, and therefore gets the epochs instead of `lock`.
+    fn older_lock_on_same_lease(&self, lock: &FencedLock) -> Option<&FencedLock> {
+        let lease = lease_name(lock)?;
+
+        self.locks.iter().find(|other| {
+            lease_name(other) == Some(lease) && creation_order(other) < creation_order(lock)
+        })
+    }
 }
 
-fn at(boundary: &WriteBoundary, mut problem: Problem) -> Problem {
+fn lease_name(lock: &FencedLock) -> Option<&str> {
+    Some(&lock.spec.coordinator.lease.as_ref()?.name)
+}
+
+/// Orders locks from oldest to newest. A lock that is not applied yet has no creation time, and is the newest.
+fn creation_order(lock: &FencedLock) -> (Timestamp, String) {
+    let created = lock
+        .creation_timestamp()
+        .map_or(Timestamp::MAX, |time| time.0);
+    (created, lock.name_any())
+}
+
+/// Names the boundary in its problem.
+fn attributed_to(boundary: &WriteBoundary, mut problem: Problem) -> Problem {
     problem.boundary.clone_from(&boundary.metadata.name);
     problem
 }

@@ -33,6 +33,7 @@ pub(super) fn problem(
             .url_key()
             .and_then(|url| store_url(url, &namespace, fault != SetupFault::SecretMissing)),
     };
+
     let next_step = match fault {
         SetupFault::LoginFailed => format!(
             ". Correct the login in Secret {login:?}. If its password is lost, set a new one on the server first"
@@ -53,6 +54,7 @@ pub(super) fn problem(
         }
         _ => String::new(),
     };
+
     Some(Problem::new(fault.reason(), format!("{cause}{next_step}")).with_fix(fix))
 }
 
@@ -65,10 +67,12 @@ pub fn secret_names(spec: &WriteBoundarySpec) -> Vec<&str> {
             .into_iter()
             .collect();
     };
+
     let tls = connection.tls.iter();
     let authorities = tls
         .clone()
         .filter_map(|tls| Some(tls.ca_secret_key_ref.as_ref()?.name.as_str()));
+
     let mut names = vec![connection.secret_name.as_str()];
     names.extend(authorities.chain(tls.filter_map(|tls| tls.client_secret_name.as_deref())));
     names.dedup();
@@ -88,6 +92,7 @@ fn grant_access(
         .iter()
         .map(|name| format!("--resource-name={}", shell_quoted(name)))
         .collect();
+
     let subject = match subject::parse_service_account(operator) {
         Some((home, account)) => format!(
             "--serviceaccount={}",
@@ -95,6 +100,7 @@ fn grant_access(
         ),
         None => format!("--user={}", shell_quoted(operator)),
     };
+
     let apply = |object: String| {
         format!(
             "kubectl create {object} -n {namespace} --dry-run=client -o yaml | kubectl apply -f -"
@@ -117,12 +123,15 @@ fn store_url(url: &SecretKeyRef, namespace: &str, exists: bool) -> Option<Fix> {
         .name
         .replace(|c: char| !c.is_ascii_alphanumeric(), "_")
         .to_ascii_uppercase();
-    let (url_variable, ca_variable) = (format!("URL_FOR_{suffix}"), format!("CA_FOR_{suffix}"));
+    let url_variable = format!("URL_FOR_{suffix}");
+    let ca_variable = format!("CA_FOR_{suffix}");
+
     let caution = if exists {
         ". First check that no application uses the keys that this replaces"
     } else {
         ""
     };
+
     let create = format!(
         "kubectl create secret generic {secret} --from-literal={}=\"${{{url_variable}:?set it to the URL for the \
          operator, with a percent-encoded password, and {ca_variable} to the file of a private CA{caution}}}\" \
@@ -132,5 +141,6 @@ fn store_url(url: &SecretKeyRef, namespace: &str, exists: bool) -> Option<Fix> {
     let patch = format!(
         "{create} --dry-run=client -o json | kubectl patch secret {secret} --type=merge --patch-file=/dev/stdin"
     );
+
     Fix::command([if exists { patch } else { create }])
 }

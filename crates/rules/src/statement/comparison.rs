@@ -25,6 +25,25 @@ fn mirrored(op: &BinaryOperator) -> BinaryOperator {
     }
 }
 
+/// The value that the statement assigns to `column`.
+fn value_written_to<'a>(written: &[(String, &'a Expr)], column: &str) -> Option<&'a Expr> {
+    written
+        .iter()
+        .find(|(name, _)| name == column)
+        .map(|(_, value)| *value)
+}
+
+/// The value of a literal that is a non-negative integer.
+fn number_literal(expression: &Expr) -> Option<u64> {
+    match strip_lossless_casts(expression) {
+        Expr::Value(value) => match &value.value {
+            Value::Number(number, _) => number.parse::<u64>().ok(),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
 /// A recognised form of the fence comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ComparisonForm {
@@ -51,15 +70,13 @@ impl Analyser<'_> {
     ) -> Option<String> {
         let fence = &self.declared.fence_column;
         let epoch = self.declared.parameters.epoch;
-        let stored = written
-            .iter()
-            .find(|(column, _)| column == fence)
-            .map(|(_, value)| *value);
+        let stored = value_written_to(written, fence);
         if !stored.is_some_and(|value| Self::is_input(value, epoch, Some(fence))) {
             return Some(format!(
                 "does not store the epoch unmodified: write SET {fence} = ${epoch}"
             ));
         }
+
         let form = |conjunct| match self.comparison(conjunct, table_name) {
             Some(Comparison::Less) => Some(ComparisonForm::Less),
             Some(_) => Some(ComparisonForm::LessOrEqual),
@@ -71,16 +88,14 @@ impl Analyser<'_> {
             .filter_map(form)
             .collect();
         let has = |form| forms.contains(&form);
+
         if let Some((column, holder)) = self
             .declared
             .holder_column
             .as_ref()
             .zip(self.declared.parameters.holder)
         {
-            let stored = written
-                .iter()
-                .find(|(name, _)| name == column)
-                .map(|(_, value)| *value);
+            let stored = value_written_to(written, column);
             if !has(ComparisonForm::Less)
                 && !stored.is_some_and(|value| Self::is_input(value, holder, Some(column)))
             {
@@ -89,12 +104,14 @@ impl Analyser<'_> {
                 ));
             }
         }
+
         let names_holder = self.declared.parameters.holder.is_some();
         let is_enough = has(ComparisonForm::Less)
             || writes == WritesPerEpoch::Many
                 && (has(ComparisonForm::LessOrSameOwner)
                     || has(ComparisonForm::LessOrEqual)
                         && (!names_holder || has(ComparisonForm::LessOrSameHolder)));
+
         let required = match (writes, names_holder) {
             (WritesPerEpoch::Many, false) => format!("{fence} <= ${epoch}"),
             (WritesPerEpoch::Many, true) => {
@@ -115,6 +132,7 @@ impl Analyser<'_> {
         let Expr::BinaryOp { left, op, right } = strip_lossless_casts(expression) else {
             return None;
         };
+
         let fence = self.declared.fence_column.as_str();
         let is_fence = |side: &Expr| Self::target_column(side, Some(fence), table_name).is_some();
         let is_epoch =
@@ -122,6 +140,7 @@ impl Analyser<'_> {
         if !(preserves_epochs(left) && preserves_epochs(right)) {
             return None;
         }
+
         match op {
             BinaryOperator::Lt if is_fence(left) && is_epoch(right) => Some(Comparison::Less),
             BinaryOperator::LtEq if is_fence(left) && is_epoch(right) => {
@@ -140,19 +159,14 @@ impl Analyser<'_> {
         let Expr::BinaryOp { left, op, right } = strip_lossless_casts(expression) else {
             return false;
         };
+
         let is_epoch = |side: &Expr| is_parameter(side, self.declared.parameters.epoch);
-        let number = |side: &Expr| match strip_lossless_casts(side) {
-            Expr::Value(value) => match &value.value {
-                Value::Number(number, _) => number.parse::<u64>().ok(),
-                _ => None,
-            },
-            _ => None,
-        };
         let (op, number) = match (is_epoch(left), is_epoch(right)) {
-            (true, false) => (op.clone(), number(right)),
-            (false, true) => (mirrored(op), number(left)),
+            (true, false) => (op.clone(), number_literal(right)),
+            (false, true) => (mirrored(op), number_literal(left)),
             _ => return false,
         };
+
         match op {
             BinaryOperator::Gt => number.is_some(),
             BinaryOperator::GtEq => number.is_some_and(|number| number > 0),
@@ -161,38 +175,30 @@ impl Analyser<'_> {
         }
     }
 
+    /// Recognises a disjunction that accepts a higher epoch, or else only the stored holder.
     fn disjunction(&self, expression: &Expr, table_name: &str) -> Option<ComparisonForm> {
         let (column, holder) = self
             .declared
             .holder_column
             .as_deref()
             .zip(self.declared.parameters.holder)?;
+
         let fence = self.declared.fence_column.as_str();
         let epoch = self.declared.parameters.epoch;
         let equals = |expression: &Expr, column: &str, parameter: u8| {
-            let Expr::BinaryOp {
-                left,
-                op: BinaryOperator::Eq,
-                right,
-            } = strip_lossless_casts(expression)
-            else {
-                return false;
-            };
-            [(left, right), (right, left)]
-                .into_iter()
-                .any(|(side, value)| {
-                    Self::target_column(side, Some(column), table_name).is_some()
-                        && is_parameter(value, parameter)
-                })
+            Self::is_column_equal_to(expression, table_name, column, parameter)
         };
-        let mut less = false;
-        let mut equal = true;
-        let mut held = false;
+
+        let mut has_less = false;
+        let mut holder_needs_equal_epoch = true;
+        let mut has_holder = false;
+
         for part in disjuncts(expression) {
             if self.comparison(part, table_name) == Some(Comparison::Less) {
-                less = true;
+                has_less = true;
                 continue;
             }
+
             let conditions = conjuncts(part);
             let is_held = conditions
                 .iter()
@@ -200,16 +206,42 @@ impl Analyser<'_> {
             if !is_held {
                 return None;
             }
-            held = true;
-            equal &= conditions
+
+            has_holder = true;
+            holder_needs_equal_epoch &= conditions
                 .iter()
                 .any(|condition| equals(condition, fence, epoch));
         }
-        (less && held).then_some(if equal {
+
+        (has_less && has_holder).then_some(if holder_needs_equal_epoch {
             ComparisonForm::LessOrSameOwner
         } else {
             ComparisonForm::LessOrSameHolder
         })
+    }
+
+    /// Whether the expression is `column = $parameter`, in either operand order.
+    fn is_column_equal_to(
+        expression: &Expr,
+        table_name: &str,
+        column: &str,
+        parameter: u8,
+    ) -> bool {
+        let Expr::BinaryOp {
+            left,
+            op: BinaryOperator::Eq,
+            right,
+        } = strip_lossless_casts(expression)
+        else {
+            return false;
+        };
+
+        [(left, right), (right, left)]
+            .into_iter()
+            .any(|(side, value)| {
+                Self::target_column(side, Some(column), table_name).is_some()
+                    && is_parameter(value, parameter)
+            })
     }
 }
 

@@ -39,11 +39,13 @@ pub fn mistake(
         Ok(statements) => statements,
         Err(reason) => return report(Mistake::NotProvable, reason),
     };
+
     if takes_advisory_lock(&statements) {
         let reason = "takes an advisory lock, which coordinates writers but refuses no write: declare the \
                       write statement itself, including the epoch comparison";
         return report(Mistake::AdvisoryLock, reason.into());
     }
+
     let statement = match analyse(statements, declared, tables, writes) {
         Ok(statement) => statement,
         Err(StatementError::SelectThenUpdate) => {
@@ -51,6 +53,7 @@ pub fn mistake(
         }
         Err(reason) => return report(Mistake::NotProvable, reason.to_string()),
     };
+
     let fence = &declared.fence_column;
     let epoch = declared.parameters.epoch;
     match (statement.comparison, writes) {

@@ -107,12 +107,15 @@ pub(crate) fn analyse(
                 .into()
         });
     }
+
     let sql = statements
         .pop()
         .ok_or_else(|| StatementError::Other("is empty".to_owned()))?;
+
     check_form(&sql)?;
     let (functions, names) = check_expressions(&sql, declared)?;
     check_relations(&sql, tables)?;
+
     let analyser = Analyser {
         declared,
         tables,
@@ -123,6 +126,7 @@ pub(crate) fn analyse(
         Sql::Insert(insert) => analyser.insert(insert),
         _ => Err("is neither UPDATE nor INSERT … ON CONFLICT".into()),
     }?;
+
     statement.functions = functions;
     statement.column_names = names;
     let qualified = visit_relations(&sql, |name| {
@@ -133,6 +137,7 @@ pub(crate) fn analyse(
         }
     });
     statement.qualified = qualified.break_value();
+
     Ok(statement)
 }
 
@@ -169,7 +174,23 @@ pub(crate) fn parse_sql(statement: &str) -> Result<Vec<Sql>, String> {
     let tokens = Tokenizer::new(&dialect, statement)
         .tokenize_with_location()
         .map_err(|error| failed(&error))?;
-    let nests = |token: &TokenWithSpan| match &token.token {
+
+    let count = tokens.iter().filter(|token| may_add_depth(token)).count();
+    if count > MAX_DEPTH {
+        return Err(format!(
+            "has {count} keywords and operators, but the maximum is {MAX_DEPTH}: declare a shorter statement"
+        ));
+    }
+
+    Parser::new(&dialect)
+        .with_tokens_with_locations(tokens)
+        .parse_statements()
+        .map_err(|error| failed(&error))
+}
+
+/// Whether a token is a keyword or an operator, which can add a level to the syntax tree.
+fn may_add_depth(token: &TokenWithSpan) -> bool {
+    match &token.token {
         Token::Word(word) => word.keyword != Keyword::NoKeyword,
         Token::Whitespace(_)
         | Token::Comma
@@ -180,30 +201,25 @@ pub(crate) fn parse_sql(statement: &str) -> Result<Vec<Sql>, String> {
         | Token::SingleQuotedString(_)
         | Token::Placeholder(_) => false,
         _ => true,
-    };
-    let count = tokens.iter().filter(|token| nests(token)).count();
-    if count > MAX_DEPTH {
-        return Err(format!(
-            "has {count} keywords and operators, but the maximum is {MAX_DEPTH}: declare a shorter statement"
-        ));
     }
-    Parser::new(&dialect)
-        .with_tokens_with_locations(tokens)
-        .parse_statements()
-        .map_err(|error| failed(&error))
 }
 
 /// Whether any statement calls an advisory lock function.
 pub(crate) fn takes_advisory_lock(statements: &[Sql]) -> bool {
-    let is_lock = |expression: &Expr| match expression {
+    statements
+        .iter()
+        .any(|sql| any_expression(sql, is_advisory_lock_call))
+}
+
+fn is_advisory_lock_call(expression: &Expr) -> bool {
+    match expression {
         Expr::Function(function) => parts(&function.name)
             .and_then(|mut parts| parts.pop())
             .is_some_and(|name| {
                 name.starts_with("pg_advisory_") || name.starts_with("pg_try_advisory_")
             }),
         _ => false,
-    };
-    statements.iter().any(|sql| any_expression(sql, is_lock))
+    }
 }
 
 /// Lowercases an unquoted identifier, as the server does.
@@ -215,6 +231,7 @@ fn case_folded(ident: &Ident) -> String {
     }
 }
 
+/// The case-folded parts of a qualified name. `None` if one is not an identifier.
 fn parts(name: &ObjectName) -> Option<Vec<String>> {
     name.0
         .iter()
@@ -230,6 +247,7 @@ fn table_index(name: &ObjectName, tables: &[PostgresTable]) -> Option<usize> {
         [schema, name] => table.schema == *schema && table.name == *name,
         _ => false,
     };
+
     let mut indexes = tables
         .iter()
         .enumerate()
@@ -238,11 +256,13 @@ fn table_index(name: &ObjectName, tables: &[PostgresTable]) -> Option<usize> {
     indexes.next().filter(|_| indexes.next().is_none())
 }
 
+/// Refuses a statement that uses a table other than the declared ones.
 fn check_relations(sql: &Sql, tables: &[PostgresTable]) -> Result<(), String> {
     let unknown = visit_relations(sql, |name| match table_index(name, tables) {
         Some(_) => ControlFlow::Continue(()),
         None => ControlFlow::Break(name.to_string()),
     });
+
     match unknown {
         ControlFlow::Break(name) => Err(format!(
             "uses {name}, which does not match exactly one of spec.postgres.tables, so it is not run: list \
@@ -268,10 +288,36 @@ fn check_expressions(
     .into_iter()
     .flatten()
     .collect();
-    let mut used = BTreeSet::new();
-    let mut functions = BTreeSet::new();
-    let mut columns = BTreeSet::new();
-    let problem = visit_expressions(sql, |expression| {
+
+    let mut names = UsedNames::default();
+    let problem = visit_expressions(sql, |expression| names.record(expression, &known));
+    if let ControlFlow::Break(problem) = problem {
+        return Err(problem);
+    }
+
+    match known
+        .iter()
+        .find(|number| !names.parameters.contains(*number))
+    {
+        Some(number) => Err(format!(
+            "does not use parameter ${number}, which spec.postgres.conditionalUpdate.parameters declares"
+        )),
+        None => Ok((names.functions, names.columns)),
+    }
+}
+
+/// The parameters, functions and columns that a statement uses.
+#[derive(Default)]
+struct UsedNames {
+    parameters: BTreeSet<u8>,
+    functions: BTreeSet<String>,
+    columns: BTreeSet<String>,
+}
+
+impl UsedNames {
+    /// Records the name in one expression, or breaks with the reason why the statement must not be run. `known` are
+    /// the numbers of the declared parameters.
+    fn record(&mut self, expression: &Expr, known: &BTreeSet<u8>) -> ControlFlow<String> {
         match expression {
             Expr::Value(value) => {
                 if let Value::Placeholder(text) = &value.value {
@@ -280,7 +326,7 @@ fn check_expressions(
                         .and_then(|number| number.parse::<u8>().ok())
                         .filter(|number| known.contains(number))
                     {
-                        Some(number) => drop(used.insert(number)),
+                        Some(number) => drop(self.parameters.insert(number)),
                         None => {
                             return ControlFlow::Break(format!(
                                 "has parameter {text}, which spec.postgres.conditionalUpdate.parameters \
@@ -291,9 +337,9 @@ fn check_expressions(
                 }
             }
             Expr::Function(function) => match parts(&function.name).as_deref() {
-                Some([name]) => drop(functions.insert(name.clone())),
+                Some([name]) => drop(self.functions.insert(name.clone())),
                 Some([schema, name]) if schema == "pg_catalog" => {
-                    functions.insert(name.clone());
+                    self.functions.insert(name.clone());
                 }
                 _ => {
                     return ControlFlow::Break(format!(
@@ -303,8 +349,8 @@ fn check_expressions(
                     ));
                 }
             },
-            Expr::Identifier(name) => drop(columns.insert(case_folded(name))),
-            Expr::CompoundIdentifier(path) => columns.extend(path.last().map(case_folded)),
+            Expr::Identifier(name) => drop(self.columns.insert(case_folded(name))),
+            Expr::CompoundIdentifier(path) => self.columns.extend(path.last().map(case_folded)),
             Expr::CompoundFieldAccess { .. } => {
                 return ControlFlow::Break(format!(
                     "uses {expression}, which may call a function, so it is not run"
@@ -320,16 +366,47 @@ fn check_expressions(
             }
             _ => {}
         }
+
         ControlFlow::Continue(())
-    });
-    if let ControlFlow::Break(problem) = problem {
-        return Err(problem);
     }
-    match known.iter().find(|number| !used.contains(*number)) {
-        Some(number) => Err(format!(
-            "does not use parameter ${number}, which spec.postgres.conditionalUpdate.parameters declares"
-        )),
-        None => Ok((functions, columns)),
+}
+
+/// The values of the only row that an `INSERT` inserts.
+fn inserted_row(insert: &Insert) -> Result<&[Expr], String> {
+    let rows = match insert.source.as_ref().map(|query| query.body.as_ref()) {
+        Some(SetExpr::Values(values)) => &values.rows,
+        _ => {
+            return Err("inserts something other than one row of VALUES, so it is not run".into());
+        }
+    };
+    let [row] = rows.as_slice() else {
+        return Err("inserts several rows, so it is not run".into());
+    };
+
+    Ok(&row.content)
+}
+
+/// Each assigned column with its value.
+fn written_columns(assignments: &[Assignment]) -> Result<Vec<(String, &Expr)>, String> {
+    let mut written = Vec::new();
+    for assignment in assignments {
+        let AssignmentTarget::ColumnName(name) = &assignment.target else {
+            return Err("assigns to several columns at once: write them one by one".into());
+        };
+        let column = parts(name)
+            .and_then(|mut parts| parts.pop())
+            .ok_or("assigns to no column")?;
+        written.push((column, &assignment.value));
+    }
+
+    Ok(written)
+}
+
+/// Whether the value is a column of an upsert's `excluded` row.
+fn is_excluded_column(value: &Expr) -> bool {
+    match strip_lossless_casts(value) {
+        Expr::CompoundIdentifier(path) => case_folded(&path[0]) == "excluded",
+        _ => false,
     }
 }
 
@@ -355,6 +432,7 @@ pub(crate) struct Analyser<'a> {
 }
 
 impl Analyser<'_> {
+    /// Analyses an `UPDATE`, which must select one row by its key.
     fn update(&self, update: &Update) -> Result<Statement, String> {
         let TableFactor::Table { name, alias, .. } = &update.table.relation else {
             return Err("does not update a table by its name".into());
@@ -365,12 +443,14 @@ impl Analyser<'_> {
                     .into(),
             );
         }
+
         let table = table_index(name, self.tables).ok_or("updates no declared table")?;
         // An alias hides the table's name.
         let table_name = alias.as_ref().map_or_else(
             || self.tables[table].name.clone(),
             |alias| case_folded(&alias.name),
         );
+
         let selection = update.selection.as_ref();
         let key_column = selection
             .into_iter()
@@ -383,6 +463,7 @@ impl Analyser<'_> {
                 self.declared.parameters.key
             )
         })?;
+
         self.analyse_assignments(
             table,
             key,
@@ -393,11 +474,13 @@ impl Analyser<'_> {
         )
     }
 
+    /// Analyses an upsert, which must insert one row and update only the row with the same key.
     fn insert(&self, insert: &Insert) -> Result<Statement, String> {
         let TableObject::TableName(name) = &insert.table else {
             return Err("does not insert into a table by its name".into());
         };
         let table = table_index(name, self.tables).ok_or("inserts into no declared table")?;
+
         let Some(OnInsert::OnConflict(conflict)) = &insert.on else {
             return Err(
                 "is an INSERT without ON CONFLICT … DO UPDATE … WHERE, so it does not compare the epoch"
@@ -409,17 +492,9 @@ impl Analyser<'_> {
                 "does nothing on conflict: the epoch of a new owner is never stored".into(),
             );
         };
-        let rows = match insert.source.as_ref().map(|query| query.body.as_ref()) {
-            Some(SetExpr::Values(values)) => &values.rows,
-            _ => {
-                return Err(
-                    "inserts something other than one row of VALUES, so it is not run".into(),
-                );
-            }
-        };
-        let [row] = rows.as_slice() else {
-            return Err("inserts several rows, so it is not run".into());
-        };
+
+        let row = inserted_row(insert)?;
+
         let columns: Vec<String> = insert
             .columns
             .iter()
@@ -427,10 +502,11 @@ impl Analyser<'_> {
             .collect();
         let key = columns
             .iter()
-            .zip(&row.content)
+            .zip(row)
             .find(|(_, value)| is_parameter(value, self.declared.parameters.key))
             .map(|(column, _)| column.clone());
         let key = key.ok_or("does not insert the key's parameter")?;
+
         match &conflict.conflict_target {
             Some(ConflictTarget::Columns { columns, .. })
                 if columns.len() == 1 && case_folded(&columns[0]) == key => {}
@@ -441,6 +517,7 @@ impl Analyser<'_> {
                 ));
             }
         }
+
         let alias = insert
             .table_alias
             .as_ref()
@@ -454,11 +531,8 @@ impl Analyser<'_> {
             update.selection.as_ref(),
             &table_name,
         )?;
-        let inserted: Vec<(&str, &Expr)> = columns
-            .iter()
-            .map(String::as_str)
-            .zip(&row.content)
-            .collect();
+
+        let inserted: Vec<(&str, &Expr)> = columns.iter().map(String::as_str).zip(row).collect();
         statement.unprovable = statement
             .unprovable
             .or_else(|| self.check_inserted_row(&inserted, &statement.payload));
@@ -475,6 +549,7 @@ impl Analyser<'_> {
                 .find(|(name, _)| *name == column)
                 .map(|(_, value)| *value)
         };
+
         let fence = self.declared.fence_column.as_str();
         if !value_of(fence)
             .is_some_and(|value| is_parameter(value, parameters.epoch) && preserves_epochs(value))
@@ -484,6 +559,7 @@ impl Analyser<'_> {
                 parameters.epoch
             ));
         }
+
         if let Some((column, holder)) = self
             .declared
             .holder_column
@@ -495,6 +571,7 @@ impl Analyser<'_> {
                 "does not insert the holder unmodified: write ${holder} in VALUES for {column}"
             ));
         }
+
         let is_payload = |value: &Expr| is_parameter(strip_casts(value), parameters.payload);
         (!value_of(payload).is_none_or(is_payload)).then(|| {
             format!(
@@ -504,6 +581,7 @@ impl Analyser<'_> {
         })
     }
 
+    /// Analyses the `SET` list and the `WHERE` clause of an `UPDATE`, or of an upsert's `DO UPDATE`.
     fn analyse_assignments(
         &self,
         table: usize,
@@ -513,37 +591,24 @@ impl Analyser<'_> {
         selection: Option<&Expr>,
         table_name: &str,
     ) -> Result<Statement, String> {
-        let mut written = Vec::new();
-        for assignment in assignments {
-            let AssignmentTarget::ColumnName(name) = &assignment.target else {
-                return Err("assigns to several columns at once: write them one by one".into());
-            };
-            written.push((
-                parts(name)
-                    .and_then(|mut parts| parts.pop())
-                    .ok_or("assigns to no column")?,
-                &assignment.value,
-            ));
-        }
+        let written = written_columns(assignments)?;
         if written.iter().any(|(column, _)| *column == key) {
             return Err(format!("changes its own key {key}, so it is not run"));
         }
+
         let fence = &self.declared.fence_column;
-        let is_excluded = |value: &Expr| match strip_lossless_casts(value) {
-            Expr::CompoundIdentifier(path) => case_folded(&path[0]) == "excluded",
-            _ => false,
-        };
         let payload = written
             .iter()
             .find(|(_, value)| is_parameter(strip_casts(value), self.declared.parameters.payload))
             .or_else(|| {
                 written
                     .iter()
-                    .find(|(column, value)| inserts && column != fence && is_excluded(value))
+                    .find(|(column, value)| inserts && column != fence && is_excluded_column(value))
             });
         let payload = payload.map(|(column, _)| column.clone()).ok_or(
             "sets no column to the unmodified payload parameter, so its write cannot be read back",
         )?;
+
         let unprovable = self.unprovable(selection, &written, table_name, self.writes);
         let is_epoch =
             |part: &Expr| Self::is_input(part, self.declared.parameters.epoch, Some(fence));
@@ -551,6 +616,7 @@ impl Analyser<'_> {
             .iter()
             .any(|(column, value)| column == fence && any_expression(*value, is_epoch));
         let columns = written.into_iter().map(|(column, _)| column).collect();
+
         Ok(Statement {
             table,
             key,
@@ -577,10 +643,13 @@ impl Analyser<'_> {
             case_folded(table) == "excluded"
                 && excluded.is_some_and(|expected| case_folded(column) == expected)
         };
+
         is_parameter(value, parameter)
             || matches!(strip_lossless_casts(value), Expr::CompoundIdentifier(path) if is_excluded(path))
     }
 
+    /// The name of the written table's column that the expression refers to. If `column` is given, it must be
+    /// that one.
     pub(crate) fn target_column(
         expression: &Expr,
         column: Option<&str>,
@@ -595,6 +664,7 @@ impl Analyser<'_> {
             }
             _ => return None,
         };
+
         column
             .is_none_or(|expected| expected == column_name)
             .then_some(column_name)
@@ -610,10 +680,12 @@ impl Analyser<'_> {
         else {
             return None;
         };
+
         let key = self.declared.parameters.key;
         let (column, _) = [(left, right), (right, left)]
             .into_iter()
             .find(|(_, value)| is_parameter(value, key))?;
+
         // A cast of the column could make several rows match.
         matches!(
             column.as_ref(),
@@ -626,6 +698,7 @@ impl Analyser<'_> {
         let Some(selection) = selection else {
             return Comparison::Absent;
         };
+
         let epoch = self.declared.parameters.epoch;
         let fence = self.declared.fence_column.as_str();
         if let Some(compares) = conjuncts(selection)
@@ -634,12 +707,11 @@ impl Analyser<'_> {
         {
             return compares;
         }
-        match (
-            any_expression(selection, |expression| {
-                Self::is_input(expression, epoch, Some(fence))
-            }),
-            has_subquery(selection),
-        ) {
+
+        let mentions_epoch = any_expression(selection, |expression| {
+            Self::is_input(expression, epoch, Some(fence))
+        });
+        match (mentions_epoch, has_subquery(selection)) {
             (false, _) => Comparison::Absent,
             (true, true) => Comparison::InSubquery,
             (true, false) => Comparison::Unrecognised,
