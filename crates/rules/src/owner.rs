@@ -100,6 +100,19 @@ pub fn evaluate(
         );
     }
 
+    evaluate_pod(holder, lease, grant, pod, requirements)
+}
+
+/// The condition for a holder whose identity is meant to name a pod, from the result of reading that pod.
+fn evaluate_pod(
+    holder: &Holder,
+    lease: Option<&LeaseView>,
+    grant: Option<&Grant>,
+    pod: &PodRead,
+    requirements: &PodRequirements,
+) -> OwnerUnique {
+    let name = shorten(holder.as_str(), 80);
+
     match pod {
         PodRead::NotSought => unknown(
             reason::NOT_A_POD,
