@@ -496,7 +496,8 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     })
 }
 
-/// The verdict for the lock's unproven boundaries, with the reason that comes first in [`UNPROVEN_ORDER`].
+/// The verdict for the lock's unproven boundaries, with the first reason in [`UNPROVEN_ORDER`] that is not
+/// pending, or else the first pending one.
 fn unproven_boundaries(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let mut unproven = with_verdict(facts, BoundaryVerdict::Unproven);
     unproven.sort_by_key(|(_, b)| unproven_rank(b.judgement.reason));

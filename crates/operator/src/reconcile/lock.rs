@@ -327,7 +327,7 @@ async fn apply(
 }
 
 /// Raises the reservation if the decision requires it. If that fails, replaces the decision with one that reports
-/// the failure.
+/// the failure. A conflict or a defect is returned as an error instead.
 async fn reserve_epochs(
     shard: &Shard,
     key: &ObjectKey,

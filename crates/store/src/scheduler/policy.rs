@@ -166,13 +166,15 @@ fn has_reached_limit(request: &Request, running: &[Running], free: usize) -> boo
         _ => of_namespace <= SHARE.min(free),
     };
 
+    // Another namespace must find room for an operation of this kind.
+    let fills_its_kind = of_kind + request.connections > limits.connections;
+
     equal().count() >= limits.operations
         || equal().filter(|other| !other.is_slow).count() >= limits.prompt
         || connections(running, |other| other.work == request.work) + request.connections
             > limits.connections
-        // Another namespace must find room for an operation of this kind.
-        || of_kind + request.connections > limits.connections
-|| !is_within_share
+        || fills_its_kind
+        || !is_within_share
 }
 
 /// Decides whether a waiting operation may start now.
