@@ -60,6 +60,7 @@ fn print_completions(words: &[OsString]) -> ExitCode {
     let Some(names) = complete::candidates(command(), words) else {
         return ExitCode::from(EXIT_PROBLEM_FOUND);
     };
+
     drop(
         names
             .iter()
@@ -78,6 +79,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     {
         return print_completions(words);
     }
+
     let cli = match parse(args) {
         Ok(cli) => cli,
         Err(error) => {
@@ -87,6 +89,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::from(code);
         }
     };
+
     let outcome = match cli.command {
         Command::Audit(args) => audit::run(&args),
         #[cfg(feature = "operator")]
@@ -95,6 +98,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Crds(args) => crds::run(&args),
         Command::Completions(args) => completions::run(&args, command()),
     };
+
     match outcome {
         Ok(code) => ExitCode::from(code),
         // A reader that closes the pipe early, such as `head`, is not an error.

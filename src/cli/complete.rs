@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use clap::{ArgMatches, Command};
 use fencedlock_catalog::findings::glossary;
 
-/// The first argument of a request. It is no subcommand, because the generated scripts would offer it.
+/// The first argument of a request. It is not a subcommand, because the generated scripts would offer it.
 pub(super) const REQUEST: &str = "__complete";
 
 /// Takes the place of the incomplete word, to find out which argument that is.
@@ -16,6 +16,7 @@ const MARKER: &str = "fencedlock-cursor";
 pub(super) fn candidates(root: Command, words: &[OsString]) -> Option<Vec<String>> {
     let (typed, before) = words.split_last()?;
     let typed = typed.to_str().filter(|typed| !typed.starts_with('-'))?;
+
     let line = ["fencedlock".into()]
         .into_iter()
         .chain(before.iter().cloned())
@@ -25,11 +26,13 @@ pub(super) fn candidates(root: Command, words: &[OsString]) -> Option<Vec<String
     while let Some((_, inner)) = arguments.subcommand() {
         arguments = inner;
     }
+
     let mut names: Vec<String> = if command == "explain" && is_at(arguments, "name") {
         glossary::all().map(|entry| entry.name.to_owned()).collect()
     } else {
         cluster::names(arguments, typed)?
     };
+
     names.retain(|name| name.starts_with(typed));
     names.sort();
     names.dedup();
@@ -76,6 +79,7 @@ mod cluster {
             ObjectName::Lock(_) => ApiResource::erase::<FencedLock>(&()),
             ObjectName::Boundary(_) => ApiResource::erase::<WriteBoundary>(&()),
         };
+
         kubeconfig::select(arguments.get_one::<PathBuf>(KUBECONFIG).cloned());
         let list = async {
             let (client, namespace) =
@@ -85,6 +89,7 @@ mod cluster {
             let api = Api::<DynamicObject>::namespaced_with(client, &namespace, &resource);
             api.list_metadata(&ListParams::default()).await.ok()
         };
+
         let objects = runtime()
             .ok()?
             .block_on(async { tokio::time::timeout(TIMEOUT, list).await.ok()? });

@@ -50,6 +50,7 @@ pub(super) fn run(args: &Args, mut command: clap::Command) -> Result<u8, Failure
     let mut generated = Vec::new();
     clap_complete::generate(args.shell, &mut command, "fencedlock", &mut generated);
     let generated = String::from_utf8_lossy(&generated);
+
     let script = match args.shell {
         Shell::Bash => generated.replacen(FUNCTION, &[FUNCTION, BASH].concat(), 1),
         Shell::Zsh => generated.replacen(FUNCTION, &[FUNCTION, ZSH].concat(), 1),

@@ -55,6 +55,7 @@ fn explain(name: &str) -> Result<String, String> {
         };
         return Err(format!("there is no explanation for {name:?}. {next_step}"));
     }
+
     Ok(entries.iter().map(render).collect::<Vec<_>>().join("\n"))
 }
 
@@ -62,11 +63,13 @@ fn render(entry: &Entry) -> String {
     if entry.kind == Kind::Rule {
         return entry.advice.to_owned();
     }
+
     let number = entry
         .mysql_error()
         .map(|number| format!(", MySQL error {number}"))
         .unwrap_or_default();
     let mut text = format!("{} ({}{number})\n\n", entry.name, entry.kind.label());
+
     let mut is_code = false;
     for line in format!("{}\n\n{}", entry.meaning, entry.advice)
         .trim_end()
@@ -83,6 +86,7 @@ fn render(entry: &Entry) -> String {
             text.extend([line.as_str(), "\n"]);
         }
     }
+
     text
 }
 
@@ -110,6 +114,7 @@ fn wrap(paragraph: &str) -> String {
         is_quoted ^= c == '`';
         c == ' ' && !is_quoted
     });
+
     let mut lines: Vec<String> = Vec::new();
     for word in words {
         match lines.last_mut() {

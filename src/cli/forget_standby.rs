@@ -37,6 +37,7 @@ Exit codes:
 pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
     let mut out = io::stdout();
+
     let found = forget_standby::find(&handle).await?;
     if found.is_empty() {
         writeln!(
@@ -45,6 +46,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
              fencedlock status reports that, and run this command again"
         )?;
     }
+
     for missing in found {
         forget_standby::forget(&handle, &missing.boundary).await?;
         let names: Vec<_> = missing

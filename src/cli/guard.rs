@@ -129,6 +129,7 @@ fn print(args: &Print) -> Result<u8, Failure> {
     )?;
     let guard = manual_guards::for_spec(spec)
         .ok_or_else(|| Failure::Other(format!("type {} has no set-up script", spec.type_)))?;
+
     let request = SetupRequest {
         namespace,
         boundary,
@@ -140,6 +141,7 @@ fn print(args: &Print) -> Result<u8, Failure> {
         worker_role: args.worker_role.as_deref(),
     };
     let script = guard.setup_script(&request).map_err(Failure::Other)?;
+
     check_printable(&script)?;
     write!(io::stdout(), "{script}")?;
     Ok(0)
@@ -168,20 +170,24 @@ async fn remove(args: &Remove) -> Result<u8, Failure> {
         boundary: &args.boundary,
         lock: args.lock.as_deref(),
     };
+
     if args.purge {
         return purge(sql_guard(connection, "--purge")?, &request, args.yes).await;
     }
+
     let guard = manual_guards::for_connection(connection).ok_or_else(|| {
         Failure::Other(
             "FENCEDLOCK_DATABASE_URL: use a postgresql://, mysql://, redis:// or rediss:// URL"
                 .to_owned(),
         )
     })?;
+
     if !args.yes {
         let effect = guard.describe_removal(&request).map_err(Failure::Other)?;
         writeln!(io::stdout(), "{effect} Add --yes to proceed.")?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
+
     print_removal(&guard.remove(&request).await.map_err(Failure::Other)?)?;
     Ok(0)
 }
@@ -206,8 +212,10 @@ async fn purge(
             return Ok(EXIT_PROBLEM_FOUND);
         }
     }
+
     let purge = guard.purge(request).await.map_err(Failure::Other)?;
     print_removal(&purge.removal)?;
+
     if let Some(epoch) = purge.highest_epoch {
         writeln!(
             io::stdout(),
@@ -219,6 +227,7 @@ async fn purge(
             "no fence with an epoch was removed, so there is no epochFloor to keep"
         )?;
     }
+
     Ok(0)
 }
 
@@ -247,6 +256,7 @@ fn print_removal(removal: &GuardRemoval) -> io::Result<()> {
 async fn open_copy(args: &OpenCopy) -> Result<u8, Failure> {
     let connection = &args.database.access("the role that restored the copy")?;
     let guard = sql_guard(connection, "open-copy")?;
+
     if !args.yes {
         writeln!(
             io::stdout(),
@@ -256,10 +266,12 @@ async fn open_copy(args: &OpenCopy) -> Result<u8, Failure> {
         )?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
+
     let boundaries = guard
         .open_copy(connection, args.confirm_copy)
         .await
         .map_err(Failure::Other)?;
+
     if boundaries.is_empty() {
         writeln!(io::stdout(), "this database has no guard")?;
     }
@@ -271,6 +283,7 @@ async fn open_copy(args: &OpenCopy) -> Result<u8, Failure> {
             boundary.escape_debug()
         )?;
     }
+
     Ok(0)
 }
 
@@ -300,10 +313,6 @@ async fn install_for_tests(args: &InstallForTests) -> Result<u8, Failure> {
 
 /// Splits `NAMESPACE/NAME`.
 fn split_lock(lock: &str) -> Result<(&str, &str), Failure> {
-    let is_name = |name: &str| {
-        let is_allowed = |c| matches!(c, 'a'..='z' | '0'..='9' | '-' | '.');
-        !name.is_empty() && name.chars().all(is_allowed)
-    };
     lock.split_once('/')
         .filter(|(namespace, name)| is_name(namespace) && is_name(name))
         .ok_or_else(|| {
@@ -311,6 +320,12 @@ fn split_lock(lock: &str) -> Result<(&str, &str), Failure> {
                 "{lock:?} is not the name of a FencedLock: pass NAMESPACE/NAME, as the application's holds do"
             ))
         })
+}
+
+/// Whether the text is not empty, and has only the characters of a Kubernetes name.
+fn is_name(name: &str) -> bool {
+    let is_allowed = |c| matches!(c, 'a'..='z' | '0'..='9' | '-' | '.');
+    !name.is_empty() && name.chars().all(is_allowed)
 }
 
 /// The guard for the URL of an SQL database, which `feature` requires.

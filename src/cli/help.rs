@@ -125,20 +125,15 @@ pub(super) fn arrange(root: Command) -> Command {
 
 /// clap has no groups of subcommands, so the template lists them.
 fn grouped_template(root: &Command) -> String {
-    let (header, literal) = (
-        root.get_styles().get_header(),
-        root.get_styles().get_literal(),
-    );
-    let about = |name: &str| match root.find_subcommand(name) {
-        Some(command) => command.get_about().map(ToString::to_string),
-        None => (name == "help").then(|| "Print the help of a command".to_owned()),
-    };
+    let header = root.get_styles().get_header();
+    let literal = root.get_styles().get_literal();
+
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
     for (group, names) in GROUPS {
         let line = |name: &&str| {
             Some(format!(
                 "  {literal}{name:<16}{literal:#}{}\n",
-                about(name)?
+                about(root, name)?
             ))
         };
         // A build without the operator lacks most commands.
@@ -148,7 +143,16 @@ fn grouped_template(root: &Command) -> String {
             let _ = writeln!(template, "{header}{group} Commands:{header:#}\n{lines}");
         }
     }
+
     format!("{template}{header}Options:{header:#}\n{{options}}")
+}
+
+/// The summary of a subcommand. `None` if this build lacks it.
+fn about(root: &Command, name: &str) -> Option<String> {
+    match root.find_subcommand(name) {
+        Some(command) => command.get_about().map(ToString::to_string),
+        None => (name == "help").then(|| "Print the help of a command".to_owned()),
+    }
 }
 
 fn add_examples(mut command: Command, parent: &str) -> Command {
@@ -162,5 +166,6 @@ fn add_examples(mut command: Command, parent: &str) -> Command {
         let short = command.get_after_help().map(append);
         command = command.after_help(short.unwrap_or(section));
     }
+
     command.mut_subcommands(|child| add_examples(child, &format!("{path} ")))
 }

@@ -140,12 +140,14 @@ fn print(args: &Print) -> Result<u8, Failure> {
     let Some(ledger) = spec.ledger() else {
         return Ok(0);
     };
+
     let location = ledger_location(ledger, &namespace, &spec.lock_ref.name)?;
     let roles = Roles {
         writers: &args.writer_role,
         settlers: &args.settler_role,
         readers: &args.operator_role,
     };
+
     writeln!(
         io::stdout(),
         "-- The operation ledger of WriteBoundary {namespace}/{name}, by fencedlock {}. Apply it as the \
@@ -187,8 +189,30 @@ async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
         .place
         .lock_handle(&target.lock, ShortDuration::from_secs(0))
         .await?;
+
     let lock = handle.get().await?;
     let all = handle.list_boundaries().await?;
+
+    let ledger = select_ledger(target, &all)?.ok_or_else(|| {
+        Failure::Other(format!(
+            "{handle} has no matching WriteBoundary with spec.external.ledger"
+        ))
+    })?;
+
+    let location = ledger_location(ledger, &handle.namespace, &target.lock)?;
+    let reader = LedgerReader::connect(&access, location)
+        .await
+        .map_err(|error| ledger_error(&error))?;
+
+    let grant = lock.status.and_then(|status| status.grant);
+    Ok((reader, grant.map(|grant| grant.epoch.get())))
+}
+
+/// The ledger of the boundary that `--boundary` names, or of the only boundary that has one.
+fn select_ledger<'a>(
+    target: &Target,
+    all: &'a [WriteBoundary],
+) -> Result<Option<&'a Ledger>, Failure> {
     let is_selected = |boundary: &&WriteBoundary| {
         let is_named = target
             .boundary
@@ -197,32 +221,18 @@ async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
         is_named && boundary.spec.ledger().is_some()
     };
     let selected: Vec<_> = all.iter().filter(is_selected).collect();
-    let ledger = match selected.as_slice() {
-        [only] => only.spec.ledger(),
-        [] => None,
+
+    match selected.as_slice() {
+        [only] => Ok(only.spec.ledger()),
+        [] => Ok(None),
         several => {
             let names: Vec<_> = several.iter().map(|boundary| boundary.name_any()).collect();
-            return Err(Failure::Other(format!(
+            Err(Failure::Other(format!(
                 "several WriteBoundaries have a ledger ({}): select one with --boundary",
                 names.join(", ")
-            )));
+            )))
         }
-    };
-    let ledger = ledger.ok_or_else(|| {
-        Failure::Other(format!(
-            "{handle} has no matching WriteBoundary with spec.external.ledger"
-        ))
-    })?;
-    let location = ledger_location(ledger, &handle.namespace, &target.lock)?;
-    let reader = LedgerReader::connect(&access, location)
-        .await
-        .map_err(|error| ledger_error(&error))?;
-    Ok((
-        reader,
-        lock.status
-            .and_then(|status| status.grant)
-            .map(|grant| grant.epoch.get()),
-    ))
+    }
 }
 
 fn ledger_error(error: &StoreError) -> Failure {
@@ -240,15 +250,18 @@ async fn list(args: &List) -> Result<u8, Failure> {
         .operations(filter)
         .await
         .map_err(|error| ledger_error(&error))?;
+
     let is_open = operations
         .iter()
         .any(|operation| !review_reasons(operation).is_empty());
+
     if args.output == "json" {
         let document = serde_json::json!({"operations": operations, "truncated": has_more});
         writeln!(io::stdout(), "{document:#}")?;
     } else {
         write!(io::stdout(), "{}", render(&operations, has_more))?;
     }
+
     Ok(if is_open {
         super::failure::EXIT_PROBLEM_FOUND
     } else {
@@ -274,37 +287,8 @@ fn render(operations: &[Operation], has_more: bool) -> String {
     if operations.is_empty() {
         return "no operations to review\n".into();
     }
-    let text = |text: Option<&str>| {
-        text.map_or_else(|| "-".to_owned(), |text| printable(&shorten(text, 60)))
-    };
-    let rows: Vec<_> = operations
-        .iter()
-        .map(|operation| {
-            let state = operation.effect.as_ref().map_or_else(
-                || operation.state.clone(),
-                |effect| format!("{} ({effect})", operation.state),
-            );
-            let open = review_reasons(operation).join(", ");
-            vec![
-                // Not truncated, because `settle` takes it as an argument.
-                printable(&operation.work_item),
-                operation.attempt.to_string(),
-                state,
-                if open.is_empty() {
-                    "-".to_owned()
-                } else {
-                    open
-                },
-                format!("{} {}", operation.epoch, text(Some(&operation.holder))),
-                text(operation.sent_at.as_deref()),
-                text(operation.answer.as_deref()),
-                operation.settled_by.as_ref().map_or_else(
-                    || "-".to_owned(),
-                    |by| format!("{}: {}", text(Some(by)), text(operation.why.as_deref())),
-                ),
-            ]
-        })
-        .collect();
+
+    let rows: Vec<_> = operations.iter().map(row).collect();
     let more = if has_more {
         "\nShowing only 1,000 operations: those that need review first, then the newest.\n"
     } else {
@@ -328,9 +312,43 @@ fn render(operations: &[Operation], has_more: bool) -> String {
     )
 }
 
+/// The cells of one operation in the table.
+fn row(operation: &Operation) -> Vec<String> {
+    let state = operation.effect.as_ref().map_or_else(
+        || operation.state.clone(),
+        |effect| format!("{} ({effect})", operation.state),
+    );
+    let open = review_reasons(operation).join(", ");
+
+    vec![
+        // Not truncated, because `settle` takes it as an argument.
+        printable(&operation.work_item),
+        operation.attempt.to_string(),
+        state,
+        if open.is_empty() {
+            "-".to_owned()
+        } else {
+            open
+        },
+        format!("{} {}", operation.epoch, cell(Some(&operation.holder))),
+        cell(operation.sent_at.as_deref()),
+        cell(operation.answer.as_deref()),
+        operation.settled_by.as_ref().map_or_else(
+            || "-".to_owned(),
+            |by| format!("{}: {}", cell(Some(by)), cell(operation.why.as_deref())),
+        ),
+    ]
+}
+
+/// A value from the database, made printable and shortened, or `-`.
+fn cell(text: Option<&str>) -> String {
+    text.map_or_else(|| "-".to_owned(), |text| printable(&shorten(text, 60)))
+}
+
 async fn settle(args: &Settle) -> Result<u8, Failure> {
     let (reader, granted) = open(&args.target).await?;
     let subject = format!("attempt {} of {}", args.attempt, printable(&args.work_item));
+
     let state = reader
         .state_of(&args.work_item, args.attempt)
         .await
@@ -341,12 +359,14 @@ async fn settle(args: &Settle) -> Result<u8, Failure> {
             args.target.lock
         )));
     };
+
     if state == "sent" && u64::try_from(epoch).ok() == granted && !args.under_way {
         return Err(Failure::Other(format!(
             "{subject} belongs to the current owner, which may still be sending it: wait until it records \
              the outcome, revoke the owner (fencedlock revoke), or add --under-way"
         )));
     }
+
     let result = reader
         .settle(
             &args.work_item,
@@ -357,6 +377,7 @@ async fn settle(args: &Settle) -> Result<u8, Failure> {
         )
         .await;
     result.map_err(|error| ledger_error(&error))?;
+
     writeln!(
         io::stdout(),
         "{subject}: {}, settled by {}: {}",

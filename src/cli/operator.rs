@@ -89,6 +89,7 @@ pub(super) enum LogFormat {
 
 pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     init_logging(args.log_format, "info,kube=warn");
+
     // clap would not split a value that precedes the subcommand. An empty variable counts as unset.
     let namespaces = namespace_list(&args.namespace.join(","));
     let scope = if namespaces.is_empty() {
@@ -96,6 +97,7 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     } else {
         Scope::Namespaces(namespaces)
     };
+
     let settings = Settings {
         scope,
         concurrency: args.concurrency,
@@ -107,13 +109,16 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
             .transpose()?,
         ..Settings::default()
     };
+
     if args.check {
         return super::failure::runtime()?.block_on(check(args, settings));
     }
+
     let listener = args.listen.map(bind).transpose()?;
     super::failure::runtime()?.block_on(serve(args, settings, listener))
 }
 
+/// `--check`: prints the CRDs and the permissions that the caller lacks to run the operator.
 async fn check(args: &Args, settings: Settings) -> Result<u8, Failure> {
     let (client, _) = connect(args.context.as_deref()).await?;
     let missing = fencedlock_operator::check(&client, &settings.scope, settings.election.as_ref())
@@ -123,12 +128,14 @@ async fn check(args: &Args, settings: Settings) -> Result<u8, Failure> {
         .await
         .map_err(|error| Failure::Other(error.to_string()))?
         .user;
+
     let mut out = std::io::stdout();
     writeln!(
         out,
         "Testing the permissions of {user:?}, the user that runs this command. To test an installed \
          operator's own account, run: fencedlock check"
     )?;
+
     if missing.is_empty() {
         writeln!(
             out,
@@ -136,6 +143,7 @@ async fn check(args: &Args, settings: Settings) -> Result<u8, Failure> {
         )?;
         return Ok(0);
     }
+
     for problem in missing {
         writeln!(out, "{problem}")?;
     }
@@ -174,17 +182,12 @@ const READ_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// Returns a client and the method for reaching individual API servers.
 async fn connect(context: Option<&str>) -> Result<(kube::Client, ApiServers), Failure> {
-    let no_cluster = |error: &dyn std::fmt::Display| {
-        Failure::Other(format!(
-            "no cluster is configured: {error}. In a pod, mount a ServiceAccount token; elsewhere, set \
-             KUBECONFIG"
-        ))
-    };
     let mut cluster = Cluster::load(context)
         .await
         .map_err(|error| no_cluster(&error))?;
     cluster.config.read_timeout = Some(READ_TIMEOUT);
     let config = &cluster.config;
+
     // A kubeconfig takes precedence over the in-cluster configuration, and may point to another cluster.
     let is_in_cluster = kube::Config::incluster()
         .is_ok_and(|in_cluster| in_cluster.cluster_url == config.cluster_url);
@@ -193,14 +196,21 @@ async fn connect(context: Option<&str>) -> Result<(kube::Client, ApiServers), Fa
     } else {
         ApiServers::Configured
     };
-    Ok((
-        cluster
-            .client(Timeouts::OPERATOR)
-            .map_err(|error| no_cluster(&error))?,
-        servers,
+
+    let client = cluster
+        .client(Timeouts::OPERATOR)
+        .map_err(|error| no_cluster(&error))?;
+    Ok((client, servers))
+}
+
+fn no_cluster(error: &dyn std::fmt::Display) -> Failure {
+    Failure::Other(format!(
+        "no cluster is configured: {error}. In a pod, mount a ServiceAccount token; elsewhere, set \
+             KUBECONFIG"
     ))
 }
 
+/// Runs the operator until a signal arrives or its Deployment is deleted.
 async fn serve(
     args: &Args,
     settings: Settings,
@@ -208,18 +218,9 @@ async fn serve(
 ) -> Result<u8, Failure> {
     let (client, servers) = connect(args.context.as_deref()).await?;
     let client = super::starting_apiserver::tolerate(client);
-    let stop = CancellationToken::new();
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let on_signal = stop.clone();
-    tokio::spawn(async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-        tracing::info!("stopping after the running reconciles finish");
-        on_signal.cancel();
-    });
+
+    let stop = stop_on_signal()?;
+
     tracing::info!(version = env!("CARGO_PKG_VERSION"), scope = ?settings.scope, "starting");
     let scope = settings.scope.clone();
     let backends = Arc::new(BuiltInBackends::new(client.clone()).with_servers(servers));
@@ -232,6 +233,7 @@ async fn serve(
         listener,
         stop,
     );
+
     let operator = async {
         match &args.deployment {
             Some(deployment) => {
@@ -240,9 +242,28 @@ async fn serve(
             None => operator.await,
         }
     };
+
     let (outcome, ()) = futures::join!(operator, cleanup);
     outcome.map_err(|error| Failure::Other(error.to_string()))?;
     Ok(0)
+}
+
+/// Returns a token that SIGTERM or SIGINT cancels.
+fn stop_on_signal() -> std::io::Result<CancellationToken> {
+    let stop = CancellationToken::new();
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+
+    let on_signal = stop.clone();
+    tokio::spawn(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+        tracing::info!("stopping after the running reconciles finish");
+        on_signal.cancel();
+    });
+    Ok(stop)
 }
 
 /// Sets up logging to standard error. `RUST_LOG` overrides `filter`.

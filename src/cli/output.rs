@@ -24,6 +24,7 @@ impl<Format: FromStr<Err = String>> FromStr for Output<Format> {
             (format, Some(PathBuf::from(file)))
         });
         let format = format.parse()?;
+
         if file
             .as_ref()
             .is_some_and(|file| file.as_os_str().is_empty())

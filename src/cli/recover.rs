@@ -127,10 +127,14 @@ async fn recover_all(args: &Args) -> Result<u8, Failure> {
     Ok(EXIT_PROBLEM_FOUND)
 }
 
+/// Shows the plan for one lock, carries it out once it is confirmed, and reports which boundaries refuse former
+/// owners.
 async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Result<u8, Failure> {
     let mut out = io::stdout();
     let mut is_retry = false;
+
     let confirm = |proposal: &RecoveryProposal| -> Result<bool, Failure> {
+        // A further call means that the lock changed before the previous plan was applied.
         if std::mem::replace(&mut is_retry, true) {
             writeln!(out, "The lock has changed, so the plan was updated.\n")?;
         }
@@ -142,6 +146,7 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
         writeln!(out, "{}\n\n{}\n", diagnosis(proposal), steps(proposal))?;
         Ok(is_confirmed || prompt()?)
     };
+
     let options = RecoveryOptions {
         above: args.above,
         margin: args.margin,
@@ -150,6 +155,7 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
         writeln!(out, "Nothing was changed. Add --yes to do it.")?;
         return Ok(EXIT_PROBLEM_FOUND);
     };
+
     let started_at = Instant::now();
     writeln!(out, "spec.epochFloor is {}", request.floor)?;
     write!(
@@ -157,6 +163,7 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
         "{}",
         fencing_table::drain_notice(&handle.draining_boundaries().await)
     )?;
+
     let (lock, epoch) = recover::wait(handle, &request).await?;
     if !matches!(request.method, RecoveryMethod::CloseFences) {
         let seconds = started_at.elapsed().as_secs_f64();
@@ -165,12 +172,14 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
             "done after {seconds:.2} s: epoch {epoch} is the newest, and no other epoch is valid"
         )?;
     }
+
     let report = fencing::verify(handle, &lock, epoch).await?;
     writeln!(
         out,
         "{}",
         fencing_table::render(&report, "REFUSES FORMER OWNERS", "a former owner")
     )?;
+
     if !report.is_complete() {
         writeln!(
             out,
@@ -178,6 +187,7 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
         )?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
+
     if !args.all {
         print_restart(&lock)?;
     }
@@ -190,59 +200,70 @@ fn prompt() -> io::Result<bool> {
     if !io::stdin().is_terminal() {
         return Ok(false);
     }
+
     write!(
         io::stdout(),
         "The writers must be stopped. Continue? [y/N] "
     )?;
     io::stdout().flush()?;
+
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }
 
+/// A table of every place that records an epoch of the lock.
 fn epoch_table(proposal: &RecoveryProposal) -> String {
-    let row = |source: &str, epoch: Option<u64>, meaning: &str| {
-        vec![
-            source.into(),
-            epoch.map_or_else(|| "-".into(), |epoch| epoch.to_string()),
-            meaning.into(),
-        ]
-    };
     let lock = &proposal.lock;
     let issued = lock
         .status
         .as_ref()
         .and_then(|status| Some(status.epoch?.get()));
-    let mut rows = vec![row("status.epoch", issued, "the highest epoch issued")];
+    let mut rows = vec![epoch_row(
+        "status.epoch",
+        issued,
+        "the highest epoch issued",
+    )];
     if lock.spec.coordinator.lease.is_some() {
         let reserved = proposal
             .reservation
             .as_ref()
             .map(|reservation| reservation.last);
-        rows.push(row(
+        rows.push(epoch_row(
             "reservation",
             reserved,
             "the end of the reserved block",
         ));
     }
-    rows.push(row(
+
+    rows.push(epoch_row(
         "spec.epochFloor",
         Some(lock.spec.epoch_floor),
         "the minimum set by a user",
     ));
+
     for reading in &proposal.fences {
         let epoch = reading
             .boundary
             .fence
             .as_ref()
             .map(|(epoch, _)| epoch.get());
-        rows.push(row(
+        rows.push(epoch_row(
             &format!("fence of {:?}", reading.boundary.name),
             epoch,
             &describe_fence(reading),
         ));
     }
+
     table::render(&["SOURCE", "EPOCH", "MEANING"], &rows)
+}
+
+fn epoch_row(source: &str, epoch: Option<u64>, meaning: &str) -> Vec<String> {
+    vec![
+        source.into(),
+        epoch.map_or_else(|| "-".into(), |epoch| epoch.to_string()),
+        meaning.into(),
+    ]
 }
 
 fn describe_fence(reading: &FenceReading) -> String {
@@ -259,6 +280,7 @@ fn describe_fence(reading: &FenceReading) -> String {
     }
 }
 
+/// Lists the signs of a restore, or explains why there are none.
 fn diagnosis(proposal: &RecoveryProposal) -> String {
     if !proposal.plan.signs.is_empty() {
         return proposal
@@ -269,11 +291,13 @@ fn diagnosis(proposal: &RecoveryProposal) -> String {
             .collect::<Vec<_>>()
             .join("\n");
     }
+
     if proposal.lock.spec.has_database_epochs() {
         return "Each database issues its own epochs, so they need not agree. The plan is correct whether or \
                 not one was restored."
             .to_owned();
     }
+
     let is_partial = proposal
         .fences
         .iter()
@@ -289,6 +313,7 @@ fn diagnosis(proposal: &RecoveryProposal) -> String {
     )
 }
 
+/// Describes what the recovery will do.
 fn steps(
     RecoveryProposal {
         lock, plan, method, ..
@@ -324,6 +349,7 @@ fn steps(
                 .to_owned()
         }
     };
+
     format!(
         "Plan (no epoch is lowered):\n\
          - spec.epochFloor is raised to {}: {} above the highest recorded epoch\n\

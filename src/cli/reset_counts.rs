@@ -38,6 +38,7 @@ Exit codes:
 
 pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
+
     let mut out = io::stdout();
     let found = reset_counts::find(&handle).await?;
     if found.is_empty() {
@@ -46,6 +47,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
             "{handle}: no PostgreSQL or MySQL boundary is in mode Observe, so nothing was changed"
         )?;
     }
+
     for boundary in found {
         let name = boundary.name_any();
         let discarded = usize::try_from(Box::pin(reset_counts::reset(&handle, boundary)).await?)

@@ -54,6 +54,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
         Some(lease) => revoke_term(&handle, &lease.name, &args.reason).await?,
         None => revoke_external(&handle, &lock, &args.reason).await?,
     };
+
     Ok(if report.is_fenced() {
         0
     } else {
@@ -61,6 +62,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     })
 }
 
+/// Revokes the current term of a lock that has a Lease, and tests that the boundaries refuse its owner.
 async fn revoke_term(
     handle: &LockHandle,
     lease: &str,
@@ -68,6 +70,7 @@ async fn revoke_term(
 ) -> Result<FencingReport, Failure> {
     let started_at = Instant::now();
     let mut out = io::stdout();
+
     let request = revoke::request(handle, reason).await?;
     let holder = quote_holder(&request.revocation.holder);
     if request.previous_epoch.is_some() {
@@ -79,11 +82,13 @@ async fn revoke_term(
     } else {
         writeln!(out, "{handle}: revoking the term of {holder}")?;
     }
+
     write!(
         out,
         "{}",
         fencing_table::drain_notice(&handle.draining_boundaries().await)
     )?;
+
     let RevocationOutcome {
         lock,
         epoch,
@@ -102,8 +107,10 @@ async fn revoke_term(
             "fenced after {seconds:.2} s: epoch {epoch} admits no writer, and no other epoch is valid"
         )?;
     }
+
     let report = fencing::verify(handle, &lock, epoch).await?;
     print_report(&report)?;
+
     if successor.is_none() {
         writeln!(
             out,
@@ -114,6 +121,7 @@ async fn revoke_term(
     Ok(report)
 }
 
+/// Revokes the owners of a lock outside Kubernetes by raising its epoch floor, and tests the boundaries.
 async fn revoke_external(
     handle: &LockHandle,
     lock: &FencedLock,
@@ -121,6 +129,7 @@ async fn revoke_external(
 ) -> Result<FencingReport, Failure> {
     let started_at = Instant::now();
     let mut out = io::stdout();
+
     let above = if lock.spec.has_database_epochs() {
         writeln!(out, "{handle}: revoking the owners of all keys")?;
         revoke::highest_epoch(handle, lock).await?
@@ -134,8 +143,10 @@ async fn revoke_external(
         )?;
         Some(fence.epoch)
     };
+
     let outcome = revoke::raise_floor(handle, above, reason).await?;
     let report = fencing::verify(handle, &outcome.lock, outcome.epoch).await?;
+
     let result = if report.is_fenced() {
         "fenced"
     } else {
@@ -147,6 +158,7 @@ async fn revoke_external(
         started_at.elapsed().as_secs_f64()
     )?;
     print_report(&report)?;
+
     let external = lock.spec.coordinator.external.as_ref();
     let readmission = if lock.spec.has_database_epochs() {
         "A worker is admitted again if it takes its key with a new ticket"

@@ -34,13 +34,15 @@ pub(super) fn add(root: Command) -> Command {
         .mut_subcommands(add_missing)
 }
 
-/// The help shows them only for commands that connect to a cluster, which are those that declare `--context`.
+/// Adds the flags that a command does not declare itself. The help shows them only for commands that connect to a
+/// cluster, which are those that declare `--context`.
 fn add_missing(command: Command) -> Command {
     let declares = |name: &str| command.get_arguments().any(|arg| arg.get_id() == name);
     let missing = flags()
         .into_iter()
         .filter(|flag| !declares(flag.get_id().as_str()));
     let missing: Vec<_> = missing.map(|flag| flag.hide(!declares(CONTEXT))).collect();
+
     command
         .next_help_heading(None)
         .args(missing)

@@ -17,7 +17,8 @@ pub(super) fn tolerate(client: Client) -> Client {
     let namespace = client.default_namespace().to_owned();
     let failed_at = watch::Sender::new(None::<Instant>);
     let service = tower::service_fn(move |request: Request<Body>| {
-        let (client, failed_at) = (client.clone(), failed_at.clone());
+        let client = client.clone();
+        let failed_at = failed_at.clone();
         async move {
             let is_read = request.method() == Method::GET;
             let response = client.send(request).await.inspect_err(|_| {

@@ -28,6 +28,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     if args.client {
         return Ok(0);
     }
+
     let (client, _) = cluster::connect(args.context.as_ref(), None).await?;
     let mut running = heartbeats::read(&client).await.map_err(Failure::Other)?;
     running.retain(|operator| {
@@ -38,12 +39,14 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
                 &operator.namespaces,
             )
     });
+
     if running.is_empty() {
         writeln!(
             out,
             "Operator: unknown, because none sends a heartbeat: run fencedlock check"
         )?;
     }
+
     for operator in running {
         let version = printable(operator.version.as_deref().unwrap_or("unknown"));
         writeln!(out, "Operator: {version} (in namespace {})", operator.home)?;

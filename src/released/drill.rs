@@ -51,6 +51,7 @@ pub fn report(
         untested,
         ..
     } = internal::report(lock, examined, workers, at);
+
     Report {
         version,
         at,
@@ -73,6 +74,7 @@ pub fn write_drill(out: &mut impl io::Write, report: &Report) -> io::Result<()> 
         workers,
         untested,
     } = report.clone();
+
     let last_claims = BTreeMap::new();
     page::drill::write(
         out,

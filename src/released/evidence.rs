@@ -106,6 +106,7 @@ impl BoundaryFindings {
                 format!("{reason}: {message}")
             }
         };
+
         Self {
             examined: evidence.examined,
             unfinished: findings.unfinished().map(|finding| finding.message.clone()),
@@ -140,6 +141,7 @@ impl BoundaryFindings {
                 .find_map(split)
                 .unwrap_or_else(|| Finding::failed_check(text, None))
         };
+
         let mut findings: Findings = self
             .limits
             .iter()
@@ -161,6 +163,7 @@ impl BoundaryFindings {
             findings.add(&reason, message.clone());
         }
         findings.extend(self.inconclusive.as_deref().map(without_prefix));
+
         rules::evidence::BoundaryEvidence {
             findings,
             examined: self.examined,
@@ -204,6 +207,7 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
         seen.findings
             .remove(&Reason::Unfinished(Obstacle::failure(None)));
     }
+
     let facts = rules::boundary::BoundaryVerdictInput {
         spec: facts.spec,
         refuses_by: None,
@@ -248,6 +252,7 @@ pub fn boundary(facts: &BoundaryFacts<'_>, before: &[Condition], now: Timestamp)
     if let rules::evidence::Evidence::Seen(seen) = &mut evidence {
         seen.findings.add_notes(facts.notes.iter().cloned());
     }
+
     let facts = rules::conditions::BoundaryFacts {
         type_: facts.type_,
         judged: facts.judged,
@@ -331,6 +336,7 @@ pub fn ownership(
         .iter()
         .map(|(name, state)| (name.clone(), state.to_internal()))
         .collect();
+
     let facts = rules::conditions::OwnerFacts {
         coordinator: facts.coordinator,
         epoch: facts.epoch,

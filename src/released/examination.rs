@@ -153,6 +153,7 @@ impl Report {
             by_writer: finding.is_writer_bypass(),
             text: message(finding),
         };
+
         let examination = Examination {
             profile: found.profile,
             server: found.server,
@@ -181,6 +182,7 @@ impl Report {
             others: found.others,
             unfinished: findings.unfinished().map(message),
         };
+
         Self {
             examination,
             observed_writers: found.observed_writers,
@@ -212,6 +214,7 @@ impl Report {
         findings.add(&Reason::TargetShared, found.shared);
         findings.add(&Reason::NotDurable, found.not_durable);
         findings.add(&Reason::CannotTerminate, self.cannot_terminate);
+
         findings.extend(
             found
                 .limits
@@ -219,6 +222,7 @@ impl Report {
                 .map(|limit| recorded_findings::limit(limit.name, &limit.detail)),
         );
         findings.add_notes(found.notes);
+
         if found.unfinished.is_some() || self.unproven_reason.is_some() {
             let obstacle = self
                 .unproven_reason
@@ -226,6 +230,7 @@ impl Report {
             findings.end_early(obstacle, found.unfinished.unwrap_or_default());
         }
         findings.advise(self.problems);
+
         internal::Examination {
             findings,
             answers: found.answers,

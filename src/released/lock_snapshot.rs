@@ -182,6 +182,7 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         .unreadable_fences
         .iter()
         .map(|(name, unread)| (name.clone(), unread.to_internal()));
+
     let observed = internal::LockSnapshot {
         lock: observed.lock.clone(),
         field_errors: observed.field_errors.clone(),
@@ -207,6 +208,7 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         fences_read: observed.fences_read,
         now: observed.now,
     };
+
     let internal::LockDecision {
         status,
         grant,
@@ -217,6 +219,7 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         needs,
         ..
     } = internal::decide(&observed, false, None);
+
     LockDecision {
         status,
         grant,

@@ -28,10 +28,12 @@ pub(super) fn gather(
         let mut items = reader.list_all(&spinner()).await?;
         let unchecked = neighbours::add_findings(reader.client(), &mut items).await;
         reader.notes.extend(unchecked);
+
         let installation = reader
             .installation(admission_guards(items.iter()).into_values().collect())
             .await;
         print_notes(&reader.notes)?;
+
         Ok(AuditInput::from_cluster(
             reader.describe(),
             items,

@@ -130,6 +130,7 @@ impl Args {
     fn command(&self) -> String {
         /// A shell pattern can expand to many files, which would hide the rest of a suggested command.
         const MAX_PATHS: usize = 3;
+
         let mut words = vec!["fencedlock audit".to_owned()];
         if self.paths.len() > MAX_PATHS {
             words.push("PATH...".to_owned());
@@ -140,6 +141,7 @@ impl Args {
                     .map(|own| if own == "-" { own.clone() } else { path(own) }),
             );
         }
+
         let switches = [
             (self.cluster, "--cluster"),
             (self.all_namespaces, "-A"),
@@ -152,21 +154,32 @@ impl Args {
                 .filter(|(is_set, _)| *is_set)
                 .map(|(_, flag)| flag.to_owned()),
         );
-        let options = (self.context.iter().map(|name| ("--context", name.clone())))
-            .chain(self.namespace.iter().map(|name| ("-n", name.clone())))
-            .chain(self.exclude.iter().map(|glob| ("--exclude", glob.clone())))
-            .chain(
-                self.values
-                    .iter()
-                    .map(|values| ("--values", values.to_string())),
-            )
-            .chain(
-                self.config
-                    .iter()
-                    .map(|file| ("--config", file.display().to_string())),
-            );
-        words.extend(options.map(|(flag, value)| format!("{flag} {}", shell_quoted(&value))));
+
+        words.extend(self.options_with_values());
+
         words.join(" ")
+    }
+
+    /// The given options that select the input, each with its quoted value.
+    fn options_with_values(&self) -> impl Iterator<Item = String> {
+        let context = self.context.iter().map(|name| ("--context", name.clone()));
+        let namespace = self.namespace.iter().map(|name| ("-n", name.clone()));
+        let excluded = self.exclude.iter().map(|glob| ("--exclude", glob.clone()));
+        let values = self
+            .values
+            .iter()
+            .map(|values| ("--values", values.to_string()));
+        let config = self
+            .config
+            .iter()
+            .map(|file| ("--config", file.display().to_string()));
+
+        let options = context
+            .chain(namespace)
+            .chain(excluded)
+            .chain(values)
+            .chain(config);
+        options.map(|(flag, value)| format!("{flag} {}", shell_quoted(&value)))
     }
 }
 
@@ -174,12 +187,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     if let Some(rule) = &args.explain {
         return explain::run(rule);
     }
-    if !args.cluster && (args.all_namespaces || args.context.is_some()) {
-        return Err(Failure::Other(
-            "--all-namespaces and --context require --cluster: add it, or remove them".into(),
-        ));
-    }
-    output::check(&args.output)?;
+    check_arguments(args)?;
+
     let config = AuditConfig::read(args.config.as_deref())?;
     let (baseline, stored) = read_baseline(args, &config)?.unzip();
     let options = AuditOptions {
@@ -212,6 +221,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         }
         (project.evaluate(&survey, &options), survey)
     };
+
     if let Some(stored) = &stored {
         stored.limit_to_environments(&mut result.findings, &coverages.environments);
     }
@@ -227,26 +237,32 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         )?;
         return Ok(0);
     }
+
     let report = AuditReport {
         result: &result,
         coverages: &coverages,
         survey: &survey,
         options: &options,
     };
-    let command = &args.command();
-    let table = TerminalStyle {
-        list_unread: args.list_unread,
-        verbose: args.verbose,
-        command,
-        ..TerminalStyle::default()
-    };
-    output::write_all(&args.output, &report, table)?;
+    write_report(args, &report)?;
+
     let fail_on = args.fail_on.or(config.fail_on).unwrap_or(FailOn::Error);
     Ok(if fail_on.fails(&result) {
         EXIT_PROBLEM_FOUND
     } else {
         0
     })
+}
+
+/// Rejects the combinations of options that clap does not check.
+fn check_arguments(args: &Args) -> Result<(), Failure> {
+    if !args.cluster && (args.all_namespaces || args.context.is_some()) {
+        return Err(Failure::Other(
+            "--all-namespaces and --context require --cluster: add it, or remove them".into(),
+        ));
+    }
+
+    output::check(&args.output)
 }
 
 /// Reads the baseline, unless there is none or the audit writes a new one.
@@ -275,6 +291,18 @@ fn severities(
     severities
 }
 
+/// Writes the report in each requested format.
+fn write_report(args: &Args, report: &AuditReport<'_>) -> Result<(), Failure> {
+    let command = &args.command();
+    let table = TerminalStyle {
+        list_unread: args.list_unread,
+        verbose: args.verbose,
+        command,
+        ..TerminalStyle::default()
+    };
+    output::write_all(&args.output, report, table)
+}
+
 fn print_scaffold(manifests: &str) -> Result<u8, Failure> {
     write!(io::stdout(), "{manifests}")?;
     Ok(0)
@@ -285,21 +313,6 @@ fn read_files(
     config: &AuditConfig,
     namespace: &str,
 ) -> Result<(Project, Survey), Failure> {
-    // Overwrites the terminal's last line. Write errors are ignored, because progress is optional.
-    let show = |text: &str| {
-        if io::stderr().is_terminal() {
-            drop(io::stderr().write_all(format!("\r\x1b[K{text}").as_bytes()));
-        }
-    };
-    let progress = |number, total, path: &Path| {
-        show(&shorten(
-            &format!(
-                "Rendering {number}/{total}: {}",
-                printable(&path.to_string_lossy())
-            ),
-            78,
-        ));
-    };
     let patterns = config.patterns();
     let options = ReadOptions {
         exclude: &Exclude::new(&[args.exclude.as_slice(), config.exclude.as_slice()].concat())?,
@@ -309,12 +322,29 @@ fn read_files(
             timeout: (!args.no_render).then(|| Duration::from_secs(args.render_timeout)),
             charts: &config.charts,
             values: &args.values,
-            progress: &progress,
+            progress: &show_render_progress,
         },
     };
+
     let read = files::read(&args.paths, &options);
-    show("");
+    show_progress("");
     Ok(read?)
+}
+
+/// Shows which chart or kustomization is being rendered.
+fn show_render_progress(number: usize, total: usize, path: &Path) {
+    let text = format!(
+        "Rendering {number}/{total}: {}",
+        printable(&path.to_string_lossy())
+    );
+    show_progress(&shorten(&text, 78));
+}
+
+/// Overwrites the terminal's last line. Write errors are ignored, because progress is optional.
+fn show_progress(text: &str) {
+    if io::stderr().is_terminal() {
+        drop(io::stderr().write_all(format!("\r\x1b[K{text}").as_bytes()));
+    }
 }
 
 /// Fails, because a build without the `operator` feature can only audit manifests.

@@ -27,6 +27,7 @@ pub(super) fn run(rule: &str) -> Result<u8, Failure> {
         )?;
         return Ok(0);
     }
+
     let found = catalogue::by_id(rule).ok_or_else(|| {
         Failure::Other(format!(
             "unknown rule {rule:?}: list the rules with fencedlock audit --explain"

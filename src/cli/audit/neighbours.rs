@@ -1,4 +1,5 @@
-//! Finds the subjects that could get around a guard in the API server on purpose. They decide no verdict, so no status has them.
+//! Finds the subjects whose permissions let them bypass a guard in the API server on purpose. They do not affect
+//! a verdict, so no status lists them.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -51,7 +52,7 @@ pub(super) async fn add_findings(client: &Client, items: &mut [AuditItem]) -> Ve
             findings, unknown, ..
         } = diagnosis.await;
 
-        // The verdict reports what the owners themselves may do.
+        // A bypass that is open to the lock's own workers is already part of the verdict.
         let bypasses = findings
             .iter()
             .filter(|finding| finding.is_bypass() && !finding.is_writer_bypass());

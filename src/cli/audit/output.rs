@@ -26,6 +26,7 @@ pub(super) fn check(outputs: &[Output]) -> Result<(), Failure> {
             )));
         }
     }
+
     Ok(())
 }
 
@@ -44,6 +45,7 @@ pub(super) fn write_all(
     } else {
         outputs
     };
+
     // A table on standard output has these notes already.
     if !outputs
         .iter()
@@ -52,6 +54,7 @@ pub(super) fn write_all(
         let mut notes = report.result.unread.iter();
         notes.try_for_each(|note| writeln!(io::stderr(), "note: {}", printable(note)))?;
     }
+
     for output in outputs {
         let mut out = output.open()?;
         let written = report.write(&mut out, output.format, terminal_style(output, table));

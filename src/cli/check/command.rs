@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use fencedlock_core::util::text::{plural, printable};
 use fencedlock_init::NamespacedName;
 use k8s_openapi::jiff::Timestamp;
+use kube::Client;
 
 use super::{
     findings::{self, CheckOutcome, CheckResult},
@@ -56,33 +57,41 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let (client, namespace) =
         cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
-    if !args.filename.is_empty() {
-        let manifests = manifests::read(&args.filename, &namespace)?;
-        let (address, operator, now) = (
-            args.address.as_ref(),
-            args.operator.as_ref(),
-            Timestamp::now(),
-        );
-        let results = Box::pin(
-            Trial {
-                client: &client,
-                manifests: &manifests,
-                address,
-                operator,
-                now,
-            }
-            .run(),
-        )
-        .await?;
-        let text = if args.fixes {
-            report::fixes(&results, now)
-        } else {
-            report::problems(&results)
-        };
-        write!(io::stdout(), "{text}")?;
-        return Ok(report::exit_code(&results));
+
+    if args.filename.is_empty() {
+        test_installation(args, &client).await
+    } else {
+        try_manifests(args, &client, &namespace).await
     }
-    let findings = findings::evaluate(&gather::gather(&client, args.namespace.as_ref()).await?);
+}
+
+/// Prints the problems that the manifests of `--filename` would have once applied, or their fixes.
+async fn try_manifests(args: &Args, client: &Client, namespace: &str) -> Result<u8, Failure> {
+    let manifests = manifests::read(&args.filename, namespace)?;
+    let now = Timestamp::now();
+    let trial = Trial {
+        client,
+        manifests: &manifests,
+        address: args.address.as_ref(),
+        operator: args.operator.as_ref(),
+        now,
+    };
+    let results = Box::pin(trial.run()).await?;
+
+    let text = if args.fixes {
+        report::fixes(&results, now)
+    } else {
+        report::problems(&results)
+    };
+    write!(io::stdout(), "{text}")?;
+    Ok(report::exit_code(&results))
+}
+
+/// Prints a line for each test of the installation, and a summary.
+async fn test_installation(args: &Args, client: &Client) -> Result<u8, Failure> {
+    let installation = gather::gather(client, args.namespace.as_ref()).await?;
+    let findings = findings::evaluate(&installation);
+
     let mut out = io::stdout();
     for CheckResult {
         outcome,
@@ -101,13 +110,22 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
             writeln!(out, "{:<22}- {}", "", printable(detail))?;
         }
     }
+
+    let (code, summary) = summarize(&findings);
+    writeln!(out, "\n{summary}")?;
+    Ok(code)
+}
+
+/// The exit code, and the sentence that ends the output.
+fn summarize(findings: &[CheckResult]) -> (u8, String) {
     let count = |outcome| {
         findings
             .iter()
             .filter(|finding| finding.outcome == outcome)
             .count()
     };
-    let (code, summary) = match (count(CheckOutcome::Fault), count(CheckOutcome::Unknown)) {
+
+    match (count(CheckOutcome::Fault), count(CheckOutcome::Unknown)) {
         (0, 0) => (
             0,
             "No fault was found in the installation. To check your locks, run: fencedlock status -A"
@@ -115,7 +133,5 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         ),
         (0, unknown) => (EXIT_ERROR, format!("{} could not run.", plural(unknown, "test"))),
         (faults, _) => (EXIT_PROBLEM_FOUND, format!("Found {}.", plural(faults, "fault"))),
-    };
-    writeln!(out, "\n{summary}")?;
-    Ok(code)
+    }
 }

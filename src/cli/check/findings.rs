@@ -21,11 +21,13 @@ pub(super) struct Crd {
 pub(super) struct InstalledOperator {
     /// The name of its Deployment.
     pub(super) name: String,
+    /// The operator's own namespace.
     pub(super) home: String,
     /// The namespaces that it serves, sorted. Empty for all.
     pub(super) namespaces: Vec<String>,
     pub(super) has_ready_pod: bool,
-    /// Whether it is ready and its chart has no heartbeat, so that an expired one is left from before a rollback.
+    /// True if it is ready, and its chart's version sends no heartbeat. An expired heartbeat is then a leftover from
+    /// before a rollback.
     pub(super) runs_without_heartbeat: bool,
     pub(super) is_scaled_to_zero: bool,
     pub(super) account: String,
@@ -73,6 +75,7 @@ pub(super) struct CheckResult {
 
 pub(super) fn evaluate(facts: &CheckInput) -> Vec<CheckResult> {
     let mut findings: Vec<_> = facts.crds.iter().map(crd).collect();
+
     let releases = facts.releases.as_deref().unwrap_or_default();
     match &facts.heartbeats {
         Ok(heartbeats) if releases.is_empty() => {
@@ -81,20 +84,14 @@ pub(super) fn evaluate(facts: &CheckInput) -> Vec<CheckResult> {
         Ok(_) => {}
         Err(cause) => findings.push(CheckOutcome::Unknown.of("Operator", cause)),
     }
-    findings.extend(
-        facts
-            .releases
-            .as_ref()
-            .err()
-            .map(|cause| CheckOutcome::Unknown.of("Deployment", cause)),
-    );
+    if let Err(cause) = &facts.releases {
+        findings.push(CheckOutcome::Unknown.of("Deployment", cause));
+    }
+
     for release in releases {
-        findings.extend(
-            facts
-                .heartbeats
-                .iter()
-                .flat_map(|heartbeats| operator(release, heartbeats)),
-        );
+        if let Ok(heartbeats) = &facts.heartbeats {
+            findings.extend(operator(release, heartbeats));
+        }
         findings.extend([policies(release), permissions(release)]);
     }
     findings
@@ -131,6 +128,7 @@ fn without_release(heartbeats: &[Heartbeat], facts: &CheckInput) -> Vec<CheckRes
             "none sends a heartbeat: install or upgrade the chart",
         )];
     }
+
     if facts.releases.is_ok() {
         findings.push(CheckOutcome::Warning.of(
             "Deployment",
@@ -141,6 +139,7 @@ fn without_release(heartbeats: &[Heartbeat], facts: &CheckInput) -> Vec<CheckRes
     findings
 }
 
+/// Tests by its heartbeat whether an installed operator runs.
 fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckResult> {
     let InstalledOperator { name, home, .. } = release;
     if release.is_scaled_to_zero {
@@ -149,6 +148,7 @@ fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckR
         );
         return vec![CheckOutcome::Fault.of("Operator", message)];
     }
+
     let own = heartbeats
         .iter()
         .find(|own| own.home == *home && own.namespaces == release.namespaces);
@@ -168,17 +168,20 @@ fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckR
             "is not running: it has no ready pod and no heartbeat".into(),
         ),
     };
+
     let message = format!(
         "{home}/{name} {state}. Look at: kubectl get pods -n {home}; kubectl logs -n {home} deployment/{name}"
     );
     vec![outcome.of("Operator", message)]
 }
 
+/// The results for an operator with a live heartbeat: that it runs, and whether its version matches this client.
 fn running(heartbeat: &Heartbeat) -> [CheckResult; 2] {
     let served = match heartbeat.namespaces.as_slice() {
         [] => "all namespaces".to_owned(),
         names => names.join(", "),
     };
+
     let version = match heartbeat.version.as_deref().unwrap_or("an unknown version") {
         CLIENT_VERSION => {
             CheckOutcome::Ok.of("Version", format!("{CLIENT_VERSION}, like this client"))
@@ -190,6 +193,7 @@ fn running(heartbeat: &Heartbeat) -> [CheckResult; 2] {
             ),
         ),
     };
+
     [
         CheckOutcome::Ok.of(
             "Operator",
@@ -223,6 +227,7 @@ fn permissions(release: &InstalledOperator) -> CheckResult {
     )
 }
 
+/// The result of a test that lists faults: the message `passed` if there are none, and otherwise `failed`.
 fn from_faults(
     subject: &'static str,
     faults: Result<&Vec<String>, &String>,

@@ -39,6 +39,22 @@ pub(super) async fn gather(
             apiserver::error_message(&error)
         ))
     })?;
+
+    let crds = crds(client).await?;
+    let heartbeats = heartbeats::read(client).await.map(|mut all| {
+        all.retain(|heartbeat| concerns(selected, &heartbeat.home, &heartbeat.namespaces));
+        all
+    });
+
+    Ok(CheckInput {
+        crds,
+        heartbeats,
+        releases: releases(client, selected).await,
+    })
+}
+
+/// Compares each CRD of this version with the one in the cluster.
+async fn crds(client: &Client) -> Result<Vec<Crd>, Failure> {
     let mut crds = Vec::new();
     for expected in crd::all().map_err(|error| Failure::Other(error.to_string()))? {
         let name = expected.name_any();
@@ -52,27 +68,18 @@ pub(super) async fn gather(
             lacks: lacks.map_err(|error| apiserver::error_message(&error)),
         });
     }
-    let heartbeats = heartbeats::read(client).await.map(|mut all| {
-        all.retain(|heartbeat| concerns(selected, &heartbeat.home, &heartbeat.namespaces));
-        all
-    });
-    Ok(CheckInput {
-        crds,
-        heartbeats,
-        releases: releases(client, selected).await,
-    })
+    Ok(crds)
 }
 
+/// The operators that the chart installed, and that run in the selected namespace or serve it.
 async fn releases(
     client: &Client,
     selected: Option<&String>,
 ) -> Result<Vec<InstalledOperator>, String> {
     let mut releases = Vec::new();
     for deployment in &deployments(client).await? {
-        let (home, namespaces) = (
-            deployment.namespace().unwrap_or_default(),
-            served_namespaces(deployment),
-        );
+        let home = deployment.namespace().unwrap_or_default();
+        let namespaces = served_namespaces(deployment);
         if concerns(selected, &home, &namespaces) {
             releases.push(release(client, deployment, home, namespaces).await);
         }
@@ -115,6 +122,7 @@ async fn deployments(client: &Client) -> Result<Vec<Deployment>, String> {
     Ok(deployments.items)
 }
 
+/// Describes an operator's Deployment, and tests its permissions and admission policies.
 async fn release(
     client: &Client,
     deployment: &Deployment,
@@ -128,6 +136,7 @@ async fn release(
     let account = pod
         .and_then(|pod| pod.service_account_name.as_deref())
         .unwrap_or("default");
+
     let policies: Option<Vec<_>> = deployment
         .annotations()
         .get(POLICIES_ANNOTATION)
@@ -136,6 +145,7 @@ async fn release(
                 .filter(|policy| !policy.is_empty())
                 .collect()
         });
+
     let scope = if namespaces.is_empty() {
         Scope::Cluster
     } else {
@@ -151,10 +161,12 @@ async fn release(
     };
     let missing_permissions =
         preflight::missing_permissions(client, Some((&home, account)), &requirements).await;
+
     let policy_faults = match &policies {
         Some(policies) => policy_faults(client, policies).await,
         None => Err("this chart does not record its admission policies: upgrade it".to_owned()),
     };
+
     InstalledOperator {
         name: deployment.name_any(),
         home,
@@ -203,6 +215,7 @@ async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>
             Err(error) => return Err(apiserver::error_message(&error)),
         }
     }
+
     if faults.is_empty() && policies.contains(&OBJECTS_GUARD) {
         let guards = [AdmissionGuard::Objects { by_name: false }].into();
         match scan::installation::read(client, guards)
@@ -220,5 +233,6 @@ async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>
             Some(GuardState::InForce) | None => {}
         }
     }
+
     Ok(faults)
 }

@@ -1,5 +1,7 @@
 //! Reads the objects of `--filename`.
 
+use std::sync::Arc;
+
 use fencedlock_audit::manifests::{self, Chunk, ChunkContent, Exclude, Parsed, Selection};
 use fencedlock_core::api::GROUP;
 use serde::de::DeserializeOwned;
@@ -47,26 +49,44 @@ impl Manifest {
 
 /// Fails if a part of the input cannot be read, because it may be the one with a problem.
 pub(super) fn read(paths: &[String], namespace: &str) -> Result<Vec<Manifest>, Failure> {
-    let parse = |chunk: Chunk| match &chunk.content {
-        ChunkContent::Document(text) if !chunk.origin.is_patch => {
-            Ok((chunk.file.clone(), manifests::parse(text, chunk.line)))
-        }
-        ChunkContent::Chart(_) | ChunkContent::Kustomization(_) => Err(format!(
-            "{} must be rendered: pipe the output of helm template or kustomize build to --filename -",
-            chunk.file
-        )),
-        ChunkContent::Unreadable(cause) | ChunkContent::TooLarge(_, cause) => {
-            Err(format!("{}: {cause}", chunk.file))
-        }
-        _ => Ok((chunk.file, Vec::new())),
-    };
-    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    let mut found = read_objects(paths)?;
+    found.retain(|manifest| manifest.object["metadata"].is_object() || manifest.is_declaration());
+    if let Some(nameless) = found
+        .iter()
+        .find(|manifest| manifest.is_declaration() && manifest.name().is_empty())
+    {
+        return Err(Failure::Other(format!(
+            "{}: metadata.name is required",
+            nameless.place
+        )));
+    }
+    if !found.iter().any(Manifest::is_declaration) {
+        return Err(Failure::Other(
+            "--filename: the input has no FencedLock and no WriteBoundary: check the path"
+                .to_owned(),
+        ));
+    }
+
+    for manifest in found
+        .iter_mut()
+        .filter(|manifest| manifest.namespace().is_empty())
+    {
+        manifest.object["metadata"]["namespace"] = namespace.into();
+    }
+    Ok(found)
+}
+
+/// Reads all objects in the files. Fails with the first part of the input that cannot be parsed.
+fn read_objects(paths: &[String]) -> Result<Vec<Manifest>, Failure> {
+    let mut found = Vec::new();
+    let mut errors = Vec::new();
     let selection = Selection {
         exclude: &Exclude::default(),
         other_files: |_, _| false,
         hidden_directories: false,
     };
-    manifests::read(paths, selection, parse, |parsed| match parsed {
+
+    manifests::read(paths, selection, parse_chunk, |parsed| match parsed {
         Err(error) => errors.push(error),
         Ok((file, documents)) => {
             for document in documents {
@@ -85,30 +105,26 @@ pub(super) fn read(paths: &[String], namespace: &str) -> Result<Vec<Manifest>, F
             }
         }
     })?;
+
     if let Some(error) = errors.into_iter().next() {
         return Err(Failure::Other(error));
     }
-    found.retain(|manifest| manifest.object["metadata"].is_object() || manifest.is_declaration());
-    if let Some(nameless) = found
-        .iter()
-        .find(|manifest| manifest.is_declaration() && manifest.name().is_empty())
-    {
-        return Err(Failure::Other(format!(
-            "{}: metadata.name is required",
-            nameless.place
-        )));
-    }
-    if !found.iter().any(Manifest::is_declaration) {
-        return Err(Failure::Other(
-            "--filename: the input has no FencedLock and no WriteBoundary: check the path"
-                .to_owned(),
-        ));
-    }
-    for manifest in found
-        .iter_mut()
-        .filter(|manifest| manifest.namespace().is_empty())
-    {
-        manifest.object["metadata"]["namespace"] = namespace.into();
-    }
     Ok(found)
+}
+
+/// Returns the file and the YAML documents of a chunk. Fails if the chunk is unreadable or needs rendering.
+fn parse_chunk(chunk: Chunk) -> Result<(Arc<str>, Vec<Parsed>), String> {
+    match &chunk.content {
+        ChunkContent::Document(text) if !chunk.origin.is_patch => {
+            Ok((chunk.file.clone(), manifests::parse(text, chunk.line)))
+        }
+        ChunkContent::Chart(_) | ChunkContent::Kustomization(_) => Err(format!(
+            "{} must be rendered: pipe the output of helm template or kustomize build to --filename -",
+            chunk.file
+        )),
+        ChunkContent::Unreadable(cause) | ChunkContent::TooLarge(_, cause) => {
+            Err(format!("{}: {cause}", chunk.file))
+        }
+        _ => Ok((chunk.file, Vec::new())),
+    }
 }

@@ -11,16 +11,11 @@ use crate::cli::{
     support::fix_script::{self, title},
 };
 
-/// The number of problems, and of checks that could not run.
+/// The number of problems, and of tests that could not run.
 fn counts(results: &Results) -> (usize, usize) {
-    results
-        .values()
-        .fold((0, 0), |(problems, unknown), result| {
-            (
-                problems + result.problems.len(),
-                unknown + result.unknown.len(),
-            )
-        })
+    let problems = results.values().map(|result| result.problems.len());
+    let unknown = results.values().map(|result| result.unknown.len());
+    (problems.sum(), unknown.sum())
 }
 
 pub(super) fn exit_code(results: &Results) -> u8 {
@@ -61,11 +56,19 @@ pub(super) fn problems(results: &Results) -> String {
             );
         }
     }
+
+    let summary = summary(results);
+    format!("{text}\n{summary}\n")
+}
+
+/// The sentence that ends the list of problems.
+fn summary(results: &Results) -> String {
     let has_fix = results
         .values()
         .flat_map(|result| &result.problems)
         .any(|problem| problem.fix.is_some());
-    let summary = match counts(results) {
+
+    match counts(results) {
         (0, 0) if results.values().any(|result| !result.notes.is_empty()) => {
             "No problem was found, and nothing was changed. Read the notes above before you apply the manifests."
                 .to_owned()
@@ -79,8 +82,7 @@ pub(super) fn problems(results: &Results) -> String {
             format!("Found {}. For the statements, commands and YAML, add --fixes.", plural(count, "problem"))
         }
         (count, _) => format!("Found {}.", plural(count, "problem")),
-    };
-    format!("{text}\n{summary}\n")
+    }
 }
 
 pub(super) fn fixes(results: &Results, now: Timestamp) -> String {

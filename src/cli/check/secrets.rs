@@ -67,6 +67,7 @@ pub(super) struct Secrets<'a> {
 }
 
 impl Secrets<'_> {
+    /// The manifests of a kind that are in this namespace, or are cluster-scoped.
     fn declared(&self, kind: &'static str) -> impl Iterator<Item = &Manifest> {
         let is_visible = move |manifest: &&Manifest| {
             kind.starts_with("Cluster") || manifest.namespace() == self.namespace
@@ -77,6 +78,7 @@ impl Secrets<'_> {
             .filter(is_visible)
     }
 
+    /// Reads a Secret from the manifests, or else from the cluster.
     async fn read(&self, name: &str) -> Result<Option<Secret>, String> {
         let Some(manifest) = self
             .declared("Secret")
@@ -92,6 +94,7 @@ impl Secrets<'_> {
                 )
             });
         };
+
         let mut secret: Secret = manifest
             .parse()
             .ok_or_else(|| format!("{} is not a valid Secret", manifest.place))?;
@@ -152,18 +155,8 @@ impl Secrets<'_> {
                 json!(secret).to_string(),
             );
         }
-        let answer = move |request: Request<Body>| {
-            let not_found = json!({"status": "Failure", "reason": "NotFound", "message": "not found", "code": 404});
-            let (status, body) = match bodies.get(request.uri().path()) {
-                Some(body) => (StatusCode::OK, body.clone()),
-                None => (StatusCode::NOT_FOUND, not_found.to_string()),
-            };
-            future::ready(
-                Response::builder()
-                    .status(status)
-                    .body(Body::from(body.into_bytes())),
-            )
-        };
+
+        let answer = move |request: Request<Body>| future::ready(respond(&bodies, &request));
         Ok(Client::new(tower::service_fn(answer), self.namespace))
     }
 
@@ -176,29 +169,11 @@ impl Secrets<'_> {
         let permission = RbacPermission::new(&["get"], "", "secrets")
             .within(self.namespace)
             .named(name);
-        // Both kinds have the same fields.
-        for manifest in self
-            .declared("RoleBinding")
-            .chain(self.declared("ClusterRoleBinding"))
-        {
-            let mut object = manifest.object.clone();
-            object["kind"] = "RoleBinding".into();
-            let Ok(binding) = serde_json::from_value::<RoleBinding>(object) else {
-                continue;
-            };
-            let mut subjects = binding.subjects.iter().flatten();
-            let is_bound = subjects
-                .any(|subject| Subject::from_rbac(subject, self.namespace).covers(home, account));
-            if is_bound
-                && self
-                    .rules_of(&binding)
-                    .await
-                    .iter()
-                    .any(|rule| allows(rule, &permission))
-            {
-                return Ok(true);
-            }
+
+        if self.manifests_grant((home, account), &permission).await {
+            return Ok(true);
         }
+
         let spec = preflight::access_review(
             (home, account),
             self.namespace,
@@ -208,6 +183,7 @@ impl Secrets<'_> {
             spec,
             ..LocalSubjectAccessReview::default()
         };
+
         let answer = Api::namespaced(self.client.clone(), self.namespace)
             .create(&PostParams::default(), &review)
             .await;
@@ -220,12 +196,47 @@ impl Secrets<'_> {
         Ok(answer.status.is_some_and(|status| status.allowed))
     }
 
-    /// Empty if the role cannot be read.
+    /// Whether a binding in the manifests gives the permission to a ServiceAccount.
+    async fn manifests_grant(
+        &self,
+        (home, account): (&str, &str),
+        permission: &RbacPermission<'_>,
+    ) -> bool {
+        // A ClusterRoleBinding has the same fields as a RoleBinding, so both are parsed as one.
+        for manifest in self
+            .declared("RoleBinding")
+            .chain(self.declared("ClusterRoleBinding"))
+        {
+            let mut object = manifest.object.clone();
+            object["kind"] = "RoleBinding".into();
+            let Ok(binding) = serde_json::from_value::<RoleBinding>(object) else {
+                continue;
+            };
+
+            let mut subjects = binding.subjects.iter().flatten();
+            let is_bound = subjects
+                .any(|subject| Subject::from_rbac(subject, self.namespace).covers(home, account));
+            if is_bound
+                && self
+                    .rules_of(&binding)
+                    .await
+                    .iter()
+                    .any(|rule| allows(rule, permission))
+            {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// The rules of the role that a binding refers to. Empty if the role cannot be read.
     async fn rules_of(&self, binding: &RoleBinding) -> Vec<PolicyRule> {
-        let (name, is_local) = (&binding.role_ref.name, binding.role_ref.kind == "Role");
+        let name = &binding.role_ref.name;
+        let is_local = binding.role_ref.kind == "Role";
         let declared = self
             .declared(if is_local { "Role" } else { "ClusterRole" })
             .find(|role| role.name() == name);
+
         let rules = match declared {
             Some(role) => serde_json::from_value(role.object["rules"].clone()).ok(),
             None if is_local => Api::<Role>::namespaced(self.client.clone(), self.namespace)
@@ -241,6 +252,23 @@ impl Secrets<'_> {
         };
         rules.unwrap_or_default()
     }
+}
+
+/// Answers a request as the API server would, if it had only these objects. The keys of `bodies` are their paths.
+fn respond(
+    bodies: &BTreeMap<String, String>,
+    request: &Request<Body>,
+) -> http::Result<Response<Body>> {
+    let not_found =
+        json!({"status": "Failure", "reason": "NotFound", "message": "not found", "code": 404});
+    let (status, body) = match bodies.get(request.uri().path()) {
+        Some(body) => (StatusCode::OK, body.clone()),
+        None => (StatusCode::NOT_FOUND, not_found.to_string()),
+    };
+
+    Response::builder()
+        .status(status)
+        .body(Body::from(body.into_bytes()))
 }
 
 #[cfg(test)]

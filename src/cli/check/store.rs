@@ -36,7 +36,8 @@ pub(super) struct Stores<'a> {
     pub(super) operator_error: Option<&'a str>,
     /// The backends of the guards in the API server, with a client that only reads.
     pub(super) cluster: BuiltInBackends,
-    /// By the boundary and its lock's spec, so that a store is read again only after a fix has changed one of them.
+    /// The stores that were read. The key consists of the boundary and its lock's spec, so a store is read again only
+    /// after a fix has changed one of them.
     pub(super) previews: HashMap<String, Preview>,
 }
 
@@ -45,11 +46,12 @@ pub(super) struct Stores<'a> {
 pub(super) struct Omissions {
     /// Why a part could not be read.
     pub(super) unknown: Vec<String>,
-    /// What does not exist yet, and what only the operator examines.
+    /// What does not exist yet, and what only the operator can test.
     pub(super) notes: Vec<String>,
 }
 
 impl Stores<'_> {
+    /// Reads the Secrets and the store of a boundary. Also returns what could not be read.
     pub(super) async fn read(
         &mut self,
         namespace: &Namespace,
@@ -61,20 +63,11 @@ impl Stores<'_> {
             ..StoreReading::default()
         };
         let mut omitted = Omissions::default();
+
         let names = secret_names(&boundary.spec);
-        for name in &names {
-            match self.secrets.are_readable_by(self.operator, name).await {
-                Ok(true) => continue,
-                Ok(false) => {
-                    let message = format!(
-                        "the operator, ServiceAccount {home}/{account}, may not get Secret {name:?}: grant it that with a RoleBinding"
-                    );
-                    reading.faults.push((SetupFault::SecretForbidden, message));
-                }
-                Err(cause) => omitted.unknown.push(cause),
-            }
-            break;
-        }
+        self.test_secret_access(&names, &mut reading, &mut omitted)
+            .await;
+
         let lock = namespace.lock(&boundary.spec.lock_ref.name);
         let kind = boundary.spec.type_.kind();
         if !kind.can_refuse {
@@ -83,6 +76,7 @@ impl Stores<'_> {
                 .push("only its spec was checked. The operator examines the rest".to_owned());
             return (reading, omitted);
         }
+
         if !kind.is_outside_cluster {
             match self.read_cluster(boundary, lock).await {
                 Ok(diagnosis) => {
@@ -96,27 +90,67 @@ impl Stores<'_> {
             }
             return (reading, omitted);
         }
+
+        self.read_store(namespace, boundary, &names, &mut reading, &mut omitted)
+            .await;
+        (reading, omitted)
+    }
+
+    /// Records the first Secret that the operator may not read, or for which that is unknown.
+    async fn test_secret_access(
+        &self,
+        names: &[&str],
+        reading: &mut StoreReading,
+        omitted: &mut Omissions,
+    ) {
+        let (home, account) = self.operator;
+        for name in names {
+            match self.secrets.are_readable_by(self.operator, name).await {
+                Ok(true) => continue,
+                Ok(false) => {
+                    let message = format!(
+                        "the operator, ServiceAccount {home}/{account}, may not get Secret {name:?}: grant it that with a RoleBinding"
+                    );
+                    reading.faults.push((SetupFault::SecretForbidden, message));
+                }
+                Err(cause) => omitted.unknown.push(cause),
+            }
+            break;
+        }
+    }
+
+    /// Logs in to a store outside the cluster with the Secrets `names`, and adds what it finds to `reading`.
+    async fn read_store(
+        &mut self,
+        namespace: &Namespace,
+        boundary: &Extended<WriteBoundary>,
+        names: &[&str],
+        reading: &mut StoreReading,
+        omitted: &mut Omissions,
+    ) {
         if boundary.spec.is_conditional() {
             omitted
                 .notes
                 .push("not checked: what its statement does when it runs".to_owned());
         }
-        let backends = match self.secrets.client_for(&names, self.address).await {
+
+        let backends = match self.secrets.client_for(names, self.address).await {
             Ok(client) => BuiltInBackends::new(client),
             Err(cause) => {
                 omitted.unknown.push(cause);
-                return (reading, omitted);
+                return;
             }
         };
-        let preview = match self
-            .previews
-            .entry(json!([boundary, lock.map(|lock| &lock.spec)]).to_string())
-        {
+
+        let lock = namespace.lock(&boundary.spec.lock_ref.name);
+        let cache_key = json!([boundary, lock.map(|lock| &lock.spec)]).to_string();
+        let preview = match self.previews.entry(cache_key) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
                 new.insert(Preview::read(&backends, boundary, lock, TIMEOUT).await)
             }
         };
+
         reading
             .diagnosis
             .extend(shared_writer(&self.secrets, namespace, boundary).await);
@@ -128,10 +162,9 @@ impl Stores<'_> {
                 .map(|(_, guard)| guard.clone())
                 .collect()
         };
-        omitted.unknown.extend(preview.add_to(&mut reading, boundary, with_id).map(|error| {
+        omitted.unknown.extend(preview.add_to(reading, boundary, with_id).map(|error| {
             format!("its store was not checked: {error}. If only pods can reach it, forward its port, and pass --address")
         }));
-        (reading, omitted)
     }
 
     /// Diagnoses a guard in the API server.
@@ -144,6 +177,7 @@ impl Stores<'_> {
         if let Some(cause) = self.operator_error {
             return Err(format!("{cause}. Name its ServiceAccount with --operator"));
         }
+
         let (home, account) = self.operator;
         let operator = format!("system:serviceaccount:{home}:{account}");
         let pod_namespace = lock.and_then(|lock| {
@@ -164,6 +198,7 @@ impl Stores<'_> {
                 .iter()
                 .any(|manifest| manifest.kind() == "CustomResourceDefinition"),
         };
+
         let backend = self
             .cluster
             .backend(boundary, &boundary.additions.spec, lock);
@@ -172,6 +207,7 @@ impl Stores<'_> {
             .and_then(|backend| backend.diagnose_cluster(request));
         let diagnosis =
             diagnosis.ok_or_else(|| "its spec has no section for its type".to_owned())?;
+
         tokio::time::timeout(TIMEOUT, diagnosis)
             .await
             .map_err(|_| format!("no response within {TIMEOUT:?}"))
@@ -185,8 +221,10 @@ impl Stores<'_> {
             .as_mut()
             .filter(|connection| connection.url_key.is_none());
         if let (Some(connection), Some(address)) = (connection, self.address) {
-            (connection.host_key, connection.port_key) = (None, None);
-            (connection.host, connection.port) = (Some(address.host.clone()), Some(address.port));
+            connection.host_key = None;
+            connection.port_key = None;
+            connection.host = Some(address.host.clone());
+            connection.port = Some(address.port);
         }
     }
 }
@@ -217,25 +255,36 @@ fn guards(
     namespace: &Namespace,
     name: &str,
 ) -> Vec<(Vec<GuardId>, Guard)> {
-    let guard = |boundary: &Extended<WriteBoundary>| {
-        let mut ids = coverage::declared_ids(name, &boundary.name_any(), &boundary.spec);
-        let reader = has_database_guard(boundary)
-            .then(|| backends.permission_reader(boundary, None))
-            .flatten();
-        ids.extend(reader.into_iter().flat_map(|reader| reader.guard_ids));
-        let is_proven = match &boundary.status {
-            Some(status) => status.verdict == Some(BoundaryVerdict::Proven),
-            None => !boundary.spec.observes(),
-        };
-        (
-            ids,
-            Guard::new(
-                name,
-                &boundary.name_any(),
-                &boundary.spec,
-                is_proven && !boundary.spec.is_conditional(),
-            ),
-        )
+    namespace
+        .boundaries
+        .iter()
+        .map(|boundary| guard_with_ids(backends, name, boundary))
+        .collect()
+}
+
+/// The guard of a boundary in the namespace `name`, and the IDs by which its store refers to it.
+fn guard_with_ids(
+    backends: &BuiltInBackends,
+    name: &str,
+    boundary: &Extended<WriteBoundary>,
+) -> (Vec<GuardId>, Guard) {
+    let mut ids = coverage::declared_ids(name, &boundary.name_any(), &boundary.spec);
+    let reader = has_database_guard(boundary)
+        .then(|| backends.permission_reader(boundary, None))
+        .flatten();
+    ids.extend(reader.into_iter().flat_map(|reader| reader.guard_ids));
+
+    let is_proven = match &boundary.status {
+        Some(status) => status.verdict == Some(BoundaryVerdict::Proven),
+        None => !boundary.spec.observes(),
     };
-    namespace.boundaries.iter().map(guard).collect()
+    (
+        ids,
+        Guard::new(
+            name,
+            &boundary.name_any(),
+            &boundary.spec,
+            is_proven && !boundary.spec.is_conditional(),
+        ),
+    )
 }

@@ -1,7 +1,7 @@
 //! Finds the problems of the locks and boundaries in manifests.
 //!
 //! One mistake can hide the next, as a mistyped key of a Secret hides the whole store. So a trial applies the fixes of
-//! the spec in memory, and looks again.
+//! the spec in memory, and searches again.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -25,14 +25,15 @@ use super::{
     manifests::{BOUNDARY, LOCK, Manifest},
     read_only,
     secrets::{Address, Secrets},
-    store::Stores,
+    store::{Omissions, Stores},
 };
 use crate::cli::{
     failure::Failure,
     support::fix_script::{Declaration, Declarations},
 };
 
-/// A lock's name, a Secret's key, a role and a table can each hide the next.
+/// The limit for the passes of a trial. Mistakes in a lock's name, a Secret's key, a role and a table can each hide
+/// the next, so each may need a pass.
 const MAX_PASSES: usize = 6;
 /// The namespace and the ServiceAccount of the chart's default installation.
 const DEFAULT_OPERATOR: &str = "fencedlock";
@@ -46,9 +47,9 @@ pub(super) struct LockResult {
     /// The objects as they were given.
     pub(super) declarations: Declarations,
     pub(super) problems: Vec<Problem>,
-    /// Why a check could not run.
+    /// Why a test could not run.
     pub(super) unknown: Vec<String>,
-    /// What does not exist yet, and what only the operator examines, each with its boundary's name.
+    /// What does not exist yet, and what only the operator can test, each with its boundary's name.
     pub(super) notes: Vec<(String, String)>,
 }
 
@@ -63,7 +64,7 @@ pub(super) struct Trial<'a> {
     pub(super) now: Timestamp,
 }
 
-/// The result of one look at a namespace.
+/// The result of one pass over the objects of a namespace.
 #[derive(Default)]
 struct Pass {
     /// Each problem with the object that its fix changes.
@@ -78,6 +79,7 @@ impl Trial<'_> {
             .manifests
             .iter()
             .filter(|manifest| manifest.is_declaration());
+
         let mut results = Results::new();
         for namespace in declarations
             .map(Manifest::namespace)
@@ -113,9 +115,11 @@ impl Trial<'_> {
                     ))
                 })?,
             };
+
             for applied in applied {
                 let mut object = json!(applied);
-                (object["apiVersion"], object["kind"]) = (json!(resource.api_version), json!(kind));
+                object["apiVersion"] = json!(resource.api_version);
+                object["kind"] = json!(kind);
                 all.insert(
                     (kind, applied.metadata.name.unwrap_or_default()),
                     Declaration {
@@ -124,14 +128,15 @@ impl Trial<'_> {
                     },
                 );
             }
+
             let is_own = |manifest: &&Manifest| {
                 manifest.is_declaration()
                     && manifest.kind() == kind
                     && manifest.namespace() == namespace
             };
             for manifest in self.manifests.iter().filter(is_own) {
-                let (key, mut object) =
-                    ((kind, manifest.name().to_owned()), manifest.object.clone());
+                let key = (kind, manifest.name().to_owned());
+                let mut object = manifest.object.clone();
                 if let Some(applied) = all.get(&key) {
                     object["metadata"]["creationTimestamp"] =
                         applied.object["metadata"]["creationTimestamp"].clone();
@@ -145,24 +150,18 @@ impl Trial<'_> {
                 );
             }
         }
+
         Ok(all)
     }
 
-    /// Returns the problems whose fixes it has followed together with those that remain, and the corrected objects.
+    /// Finds problems and applies their fixes in memory, until the objects stop changing. Returns the fixed problems
+    /// together with the remaining ones, and the corrected objects.
     async fn follow_fixes(
         &self,
         namespace: &str,
         given: &BTreeMap<Key, Declaration>,
     ) -> (Pass, BTreeMap<Key, Value>) {
-        let operator = match self.operator {
-            Some(NamespacedName { namespace, name }) => Ok(Some((
-                namespace
-                    .clone()
-                    .unwrap_or_else(|| DEFAULT_OPERATOR.to_owned()),
-                name.clone(),
-            ))),
-            None => gather::operator_of(self.client, namespace).await,
-        };
+        let operator = self.operator_account(namespace).await;
         let mut stores = Stores {
             secrets: Secrets {
                 client: self.client,
@@ -178,6 +177,7 @@ impl Trial<'_> {
             cluster: BuiltInBackends::new(read_only::client(self.client)),
             previews: HashMap::new(),
         };
+
         let mut objects: BTreeMap<_, _> = given
             .iter()
             .map(|(key, given)| (key.clone(), given.object.clone()))
@@ -186,22 +186,17 @@ impl Trial<'_> {
         let mut passes = 0;
         loop {
             passes += 1;
-            let mut pass = self.look(&mut stores, given, &objects).await;
+            let mut pass = self.find_problems(&mut stores, given, &objects).await;
+
             let next: Vec<_> = pass
                 .problems
                 .iter()
                 .filter(|(_, problem)| problem.fix.as_ref().is_some_and(is_followed))
                 .cloned()
                 .collect();
-            let mut changed = objects.clone();
-            for (key, object) in &mut changed {
-                let fixes: Vec<_> = next
-                    .iter()
-                    .filter(|(owner, _)| owner == key)
-                    .filter_map(|(_, problem)| problem.fix.as_ref())
-                    .collect();
-                spec_changes::apply(object, &fixes);
-            }
+
+            let changed = with_fixes(&objects, &next);
+
             if changed == objects || passes == MAX_PASSES {
                 followed.append(&mut pass.problems);
                 return (
@@ -212,102 +207,150 @@ impl Trial<'_> {
                     objects,
                 );
             }
+
             followed.extend(next);
             objects = changed;
         }
     }
 
-    async fn look(
+    /// The namespace and name of the operator's ServiceAccount: that of `--operator`, or else the installed one.
+    async fn operator_account(&self, namespace: &str) -> Result<Option<(String, String)>, String> {
+        match self.operator {
+            Some(NamespacedName { namespace, name }) => Ok(Some((
+                namespace
+                    .clone()
+                    .unwrap_or_else(|| DEFAULT_OPERATOR.to_owned()),
+                name.clone(),
+            ))),
+            None => gather::operator_of(self.client, namespace).await,
+        }
+    }
+
+    /// Makes one pass over `objects`, which are the `given` ones with the fixes of earlier passes.
+    async fn find_problems(
         &self,
         stores: &mut Stores<'_>,
         given: &BTreeMap<Key, Declaration>,
         objects: &BTreeMap<Key, Value>,
     ) -> Pass {
-        let is_given = |key: &Key| {
-            given
-                .get(key)
-                .is_some_and(|declaration| declaration.place.is_some())
-        };
         let mut pass = Pass::default();
         let mut namespace = Namespace {
             locks: Vec::new(),
             boundaries: Vec::new(),
             now: self.now,
         };
+
         for (key, object) in objects {
-            let mut errors: Vec<_> = schema::check(key.0, object)
-                .iter()
-                .map(ToString::to_string)
-                .collect();
-            let parsed = if key.0 == LOCK {
-                FencedLock::deserialize(object).map(|lock| namespace.locks.push(lock))
-            } else {
-                Extended::<WriteBoundary>::deserialize(object).map(|mut boundary| {
-                    stores.redirect(&mut boundary.object);
-                    namespace.boundaries.push(boundary);
-                })
-            };
-            errors.extend(
-                parsed
-                    .err()
-                    .filter(|_| errors.is_empty())
-                    .map(|error| error.to_string()),
-            );
-            let invalid = errors
-                .into_iter()
-                .filter(|_| is_given(key))
-                .map(|error| Problem::new(reason::FIELD_INVALID, error));
-            pass.problems
-                .extend(invalid.map(|problem| (key.clone(), problem)));
+            let errors = parse_into(&mut namespace, stores, key.0, object);
+            if is_from_manifest(given, key) {
+                for error in errors {
+                    pass.problems
+                        .push((key.clone(), Problem::new(reason::FIELD_INVALID, error)));
+                }
+            }
         }
+
         for lock in &namespace.locks {
             let key = (LOCK, lock.metadata.name.clone().unwrap_or_default());
             let has_given_boundary = objects.iter().any(|(boundary, object)| {
-                is_given(boundary)
+                is_from_manifest(given, boundary)
                     && boundary.0 == BOUNDARY
                     && (named_lock(object) == Some(&key.1)
                         || lock.spec.write_boundaries.contains(&boundary.1))
             });
-            if is_given(&key) || has_given_boundary {
-                let owner = |problem: &Problem| {
-                    problem
-                        .boundary
-                        .clone()
-                        .map_or_else(|| key.clone(), |name| (BOUNDARY, name))
-                };
-                pass.problems.extend(
-                    namespace
-                        .of_lock(lock)
-                        .into_iter()
-                        .map(|problem| (owner(&problem), problem)),
-                );
+            if is_from_manifest(given, &key) || has_given_boundary {
+                pass.add_lock(&key, &namespace, lock);
             }
         }
+
         for boundary in &namespace.boundaries {
-            let key = (
-                BOUNDARY,
-                boundary.object.metadata.name.clone().unwrap_or_default(),
-            );
-            if is_given(&key) {
+            let name = boundary.object.metadata.name.clone().unwrap_or_default();
+            let key = (BOUNDARY, name);
+            if is_from_manifest(given, &key) {
                 let (reading, omitted) = stores.read(&namespace, boundary).await;
-                pass.problems.extend(
-                    namespace
-                        .of_boundary(boundary, &reading)
-                        .into_iter()
-                        .map(|problem| (key.clone(), problem)),
-                );
-                pass.unknown.extend(
-                    omitted
-                        .unknown
-                        .into_iter()
-                        .map(|cause| (key.clone(), cause)),
-                );
-                pass.notes
-                    .extend(omitted.notes.into_iter().map(|note| (key.clone(), note)));
+                for problem in namespace.of_boundary(boundary, &reading) {
+                    pass.problems.push((key.clone(), problem));
+                }
+                pass.add_omissions(&key, omitted);
             }
         }
+
         pass
     }
+}
+
+impl Pass {
+    /// Adds the problems of a lock. A problem that names a boundary is assigned to that boundary.
+    fn add_lock(&mut self, key: &Key, namespace: &Namespace, lock: &FencedLock) {
+        for problem in namespace.of_lock(lock) {
+            let object = match &problem.boundary {
+                Some(name) => (BOUNDARY, name.clone()),
+                None => key.clone(),
+            };
+            self.problems.push((object, problem));
+        }
+    }
+
+    /// Adds what could not be tested at a boundary.
+    fn add_omissions(&mut self, key: &Key, omitted: Omissions) {
+        for cause in omitted.unknown {
+            self.unknown.push((key.clone(), cause));
+        }
+        for note in omitted.notes {
+            self.notes.push((key.clone(), note));
+        }
+    }
+}
+
+/// Whether an object comes from `--filename`, and not from the cluster.
+fn is_from_manifest(given: &BTreeMap<Key, Declaration>, key: &Key) -> bool {
+    given
+        .get(key)
+        .is_some_and(|declaration| declaration.place.is_some())
+}
+
+/// Adds a lock or a boundary to `namespace`, if it can be parsed. Returns its schema violations, or else the
+/// parser's error.
+fn parse_into(
+    namespace: &mut Namespace,
+    stores: &Stores<'_>,
+    kind: &'static str,
+    object: &Value,
+) -> Vec<String> {
+    let mut errors: Vec<_> = schema::check(kind, object)
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+
+    let parsed = if kind == LOCK {
+        FencedLock::deserialize(object).map(|lock| namespace.locks.push(lock))
+    } else {
+        Extended::<WriteBoundary>::deserialize(object).map(|mut boundary| {
+            stores.redirect(&mut boundary.object);
+            namespace.boundaries.push(boundary);
+        })
+    };
+
+    if let Err(error) = parsed
+        && errors.is_empty()
+    {
+        errors.push(error.to_string());
+    }
+    errors
+}
+
+/// A copy of the objects, in which each has the fixes of its own problems.
+fn with_fixes(objects: &BTreeMap<Key, Value>, problems: &[(Key, Problem)]) -> BTreeMap<Key, Value> {
+    let mut changed = objects.clone();
+    for (key, object) in &mut changed {
+        let fixes: Vec<_> = problems
+            .iter()
+            .filter(|(target, _)| target == key)
+            .filter_map(|(_, problem)| problem.fix.as_ref())
+            .collect();
+        spec_changes::apply(object, &fixes);
+    }
+    changed
 }
 
 /// Whether a fix corrects a name or safely adds to the spec.
@@ -331,13 +374,15 @@ fn by_lock(
             .to_owned()
     };
     let boundary = |key: &Key| (key.0 == BOUNDARY).then(|| key.1.clone());
+
     let mut results = Results::new();
     for (key, declaration) in given {
-        if declaration.place.is_some() || pass.problems.iter().any(|(owner, _)| *owner == key) {
+        if declaration.place.is_some() || pass.problems.iter().any(|(target, _)| *target == key) {
             let result = results.entry(lock_of(&key)).or_default();
             result.declarations.insert(boundary(&key), declaration);
         }
     }
+
     for (key, mut problem) in pass.problems {
         problem.boundary = boundary(&key);
         results
@@ -346,6 +391,7 @@ fn by_lock(
             .problems
             .push(problem);
     }
+
     for (key, cause) in pass.unknown {
         results
             .entry(lock_of(&key))
@@ -353,6 +399,7 @@ fn by_lock(
             .unknown
             .push(format!("write boundary {}: {cause}", key.1));
     }
+
     for (key, note) in pass.notes {
         results
             .entry(lock_of(&key))
@@ -360,5 +407,6 @@ fn by_lock(
             .notes
             .push((key.1.clone(), note));
     }
+
     results
 }

@@ -92,43 +92,37 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 /// The prefix of the default identity: the pod name, or else the host name.
-fn host() -> String {
-    let host = || {
-        rustix::system::uname()
-            .nodename()
-            .to_string_lossy()
-            .into_owned()
-    };
+fn identity_prefix() -> String {
     std::env::var("POD_NAME")
         .ok()
         .filter(|name| !name.is_empty())
-        .unwrap_or_else(host)
+        .unwrap_or_else(host_name)
 }
 
+fn host_name() -> String {
+    rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned()
+}
+
+/// Competes for the lock, runs the command while it owns the lock, and releases the Lease. Returns the exit code.
 async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
     for warning in startup_warnings(&args.command, args.claim.delivery()) {
         report(&warning);
     }
-    let timing = Timing::new(
-        args.lease_duration.get(),
-        args.renew_deadline.get(),
-        args.retry_period.get(),
-    )
-    .map_err(|error| Failure::Other(error.to_string()))?;
+
+    let timing = election_timing(args)?;
+
     let (client, namespace) = args.cluster.connect().await?;
     let declared = read_lock(&client, &namespace, &args.lock).await?;
     let mut environment = WorkerEnvironment::new(&declared, args.claim.delivery())
         .map_err(|error| Failure::Other(error.into()))?;
-    let lease = declared.spec.coordinator.lease.map(|lease| lease.name).ok_or_else(|| {
-        Failure::Other(format!(
-            "FencedLock {:?} has an external coordinator, so there is no Lease to acquire, and nothing \
-             would fence the command: use a worker library, or a lock with a Lease and a boundary with tables",
-            args.lock
-        ))
-    })?;
+    let lease = lease_name(declared, args)?;
+
     let identity = match &args.identity {
         Some(identity) => environment.explicit_identity(identity),
-        None => environment.identity(&host()),
+        None => environment.identity(&identity_prefix()),
     };
     let holder =
         Holder::new(&identity).map_err(|error| Failure::Other(format!("--identity: {error}")))?;
@@ -139,6 +133,7 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         identity,
         timing,
     };
+
     let mut signals = Signals::new()?;
     let (sender, mut progress) = watch::channel(Progress::from(Hold::Contending));
     let elector = lock.elector(&client);
@@ -150,6 +145,7 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         progress: progress.clone(),
         attempts: elector.attempts(),
     };
+
     let publish = move |next| drop(sender.send_replace(next));
     let holding = tokio::spawn(hold_with(
         client.clone(),
@@ -158,20 +154,8 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         publish,
         stop.clone(),
     ));
-    let waiting_progress = progress.clone();
-    let launch = async {
-        let epoch = waiter.wait().await?;
-        let refresh = refresh_boundaries(&client, &lock, epoch, &mut environment);
-        let mut progress = waiting_progress;
-        tokio::select! {
-            biased;
-            reason = lost(&mut progress) => {
-                return Err(EarlyExit { code: LOST, message: format!("{reason}: the command was not started") });
-            }
-            _ = tokio::time::timeout(timing.deadline() / 2, refresh) => {}
-        }
-        start_command(&args.command, &lock, &holder, epoch, &environment)
-    };
+
+    let launch = start_when_granted(&args.command, &waiter, &holder, &mut environment);
     let code = tokio::select! {
         launched = launch => match launched {
             Ok(child) => supervise(args, child, &mut progress, &mut signals).await,
@@ -182,9 +166,54 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         },
         signal = signals.next() => Ok(128 + u8::try_from(signal.as_raw()).unwrap_or_default()),
     };
+
     stop.cancel();
     drop(holding.await);
     code
+}
+
+/// Validates the durations with which the Lease is acquired and renewed.
+fn election_timing(args: &Args) -> Result<Timing, Failure> {
+    Timing::new(
+        args.lease_duration.get(),
+        args.renew_deadline.get(),
+        args.retry_period.get(),
+    )
+    .map_err(|error| Failure::Other(error.to_string()))
+}
+
+/// The name of the Lease that the lock declares. Fails if the lock has an external coordinator.
+fn lease_name(declared: FencedLock, args: &Args) -> Result<String, Failure> {
+    declared.spec.coordinator.lease.map(|lease| lease.name).ok_or_else(|| {
+        Failure::Other(format!(
+            "FencedLock {:?} has an external coordinator, so there is no Lease to acquire, and nothing \
+             would fence the command: use a worker library, or a lock with a Lease and a boundary with tables",
+            args.lock
+        ))
+    })
+}
+
+/// Waits for the Lease and its epoch, and then starts the command, unless the lock is lost in between.
+async fn start_when_granted(
+    command: &[OsString],
+    waiter: &Waiter<'_>,
+    holder: &Holder,
+    environment: &mut WorkerEnvironment,
+) -> Result<ChildProcess, EarlyExit> {
+    let lock = waiter.lock;
+    let epoch = waiter.wait().await?;
+
+    let refresh = refresh_boundaries(waiter.client, lock, epoch, environment);
+    let mut progress = waiter.progress.clone();
+    tokio::select! {
+        biased;
+        reason = lost(&mut progress) => {
+            return Err(EarlyExit { code: LOST, message: format!("{reason}: the command was not started") });
+        }
+        _ = tokio::time::timeout(lock.timing.deadline() / 2, refresh) => {}
+    }
+
+    start_command(command, lock, holder, epoch, environment)
 }
 
 /// Rereads the boundaries after the wait, until the guards in mode Observe have reached the epoch. Keeps the
@@ -213,19 +242,20 @@ fn start_command(
     environment: &WorkerEnvironment,
 ) -> Result<ChildProcess, EarlyExit> {
     // At a terminal the command shares our process group, so that it can read from it.
-    let group = !io::stdin().is_terminal();
+    let has_own_group = !io::stdin().is_terminal();
+
     let started = if let Some(epoch) = epoch {
         let worker = environment.command(command, lock, holder, epoch);
         for warning in &worker.warnings {
             report(warning);
         }
-        start(&worker, group, |_| {})
+        start(&worker, has_own_group, |_| {})
     } else {
         let worker = WorkerCommand {
             arguments: command.to_vec(),
             ..WorkerCommand::default()
         };
-        start(&worker, group, |child| {
+        start(&worker, has_own_group, |child| {
             child.env("FENCEDLOCK_HOLDER", holder.as_str());
             // It must not inherit the epoch of an enclosing `fencedlock run`.
             child
@@ -233,6 +263,7 @@ fn start_command(
                 .env_remove("FENCEDLOCK_CLAIM");
         })
     };
+
     started.map_err(|error| EarlyExit {
         code: if error.kind() == io::ErrorKind::NotFound {
             NOT_FOUND
@@ -286,6 +317,7 @@ async fn read_lock(client: &Client, namespace: &str, name: &str) -> Result<Fence
     let response = Api::<FencedLock>::namespaced(client.clone(), namespace)
         .get_opt(name)
         .await;
+
     let lock = response.map_err(|error| {
         Failure::Other(format!(
             "FencedLock {name:?} in namespace {namespace:?} cannot be read: {}",

@@ -20,27 +20,26 @@ pub(super) async fn check(client: &Client, lock: &Lock) -> Result<(), String> {
     if declared.spec.class == LockClass::EfficiencyOnly {
         return Ok(());
     }
-    let boundaries = apiserver::list_all(
-        &Api::namespaced(client.clone(), &lock.namespace),
-        ListParams::default(),
-    )
-    .await;
-    only_observes(
-        &declared,
-        &boundaries.map_err(|error| {
+
+    let api = Api::namespaced(client.clone(), &lock.namespace);
+    let boundaries = apiserver::list_all(&api, ListParams::default())
+        .await
+        .map_err(|error| {
             format!(
                 "WriteBoundaries cannot be listed: {}",
                 error_message(&error)
             )
-        })?,
-    )
+        })?;
+    only_observes(&declared, &boundaries)
 }
 
+/// Succeeds if a guard of the lock observes, and none may still enforce. `all` has the namespace's boundaries.
 fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String> {
     let boundaries: Vec<_> = all
         .iter()
         .filter(|boundary| boundary.spec.lock_ref.name == lock.name_any())
         .collect();
+
     if let Some(boundary) = boundaries
         .iter()
         .find(|boundary| boundary.spec.type_.kind().can_refuse && !boundary.spec.observes())
@@ -50,6 +49,7 @@ fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String>
             boundary.name_any()
         ));
     }
+
     if let Some(name) = lock.spec.write_boundaries.iter().find(|name| {
         !boundaries
             .iter()
@@ -59,6 +59,7 @@ fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String>
             "WriteBoundary {name:?} is missing, and its guard may still enforce"
         ));
     }
+
     // A guard keeps enforcing until the operator has applied `mode: Observe`.
     if let Some(entry) = lock
         .status
@@ -71,6 +72,7 @@ fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String>
             entry.name
         ));
     }
+
     if !boundaries.iter().any(|boundary| boundary.spec.observes()) {
         return Err(
             "the lock is CorrectnessCritical and has no WriteBoundary with mode Observe".into(),

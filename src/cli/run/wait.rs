@@ -56,31 +56,41 @@ impl Waiter<'_> {
     pub(super) async fn wait(&self) -> Result<Option<Epoch>, EarlyExit> {
         let start = Instant::now();
         let mut progress = self.progress.clone();
+
         loop {
             let hold = progress.borrow_and_update().hold.clone();
             let phase = std::mem::discriminant(&hold);
-            let outcome = async {
-                match hold {
-                    Hold::Contending => Err(tokio::select! {
-                        exit = self.lease_timeout(start) => exit,
-                        never = self.report_holder() => never,
-                    }),
-                    Hold::Waiting(_) => tokio::select! {
-                        result = self.epoch_timeout(start) => result.map(|()| None),
-                        never = self.report_missing_epoch() => never,
-                    },
-                    Hold::Granted(epoch) => Ok(Some(epoch)),
-                    Hold::Lost(message) => Err(EarlyExit {
-                        code: INTERNAL_ERROR,
-                        message,
-                    }),
-                }
-            };
+            let outcome = self.outcome_of_phase(hold, start);
+
+            // A change of the phase cancels the timeout and the reports of the previous one.
             tokio::select! {
                 biased;
                 Ok(_) = progress.wait_for(|current| std::mem::discriminant(&current.hold) != phase) => {}
                 outcome = outcome => return outcome,
             }
+        }
+    }
+
+    /// The result of the wait if the hold stays in its current phase. It never returns if that phase has no timeout.
+    async fn outcome_of_phase(
+        &self,
+        hold: Hold,
+        start: Instant,
+    ) -> Result<Option<Epoch>, EarlyExit> {
+        match hold {
+            Hold::Contending => Err(tokio::select! {
+                exit = self.lease_timeout(start) => exit,
+                never = self.report_holder() => never,
+            }),
+            Hold::Waiting(_) => tokio::select! {
+                result = self.epoch_timeout(start) => result.map(|()| None),
+                never = self.report_missing_epoch() => never,
+            },
+            Hold::Granted(epoch) => Ok(Some(epoch)),
+            Hold::Lost(message) => Err(EarlyExit {
+                code: INTERNAL_ERROR,
+                message,
+            }),
         }
     }
 
@@ -91,6 +101,7 @@ impl Waiter<'_> {
             return pending().await;
         };
         sleep_until(start + wait.get()).await;
+
         let mut attempts = self.attempts.clone();
         let attempt = attempts
             .wait_for(|attempt| {
@@ -100,6 +111,7 @@ impl Waiter<'_> {
                 )
             })
             .await;
+
         let (code, reason) = match attempt.as_deref() {
             Ok(Attempt::Held { holder, .. }) => {
                 (self.options.conflict_exit_code, self.held_by(holder))
@@ -114,12 +126,12 @@ impl Waiter<'_> {
 
     /// Returns when the wait for an epoch is over: `Ok` if the command may run without one.
     async fn epoch_timeout(&self, start: Instant) -> Result<(), EarlyExit> {
-        sleep(
-            self.options
-                .epoch_wait
-                .map_or(DEFAULT_EPOCH_WAIT, ShortDuration::get),
-        )
-        .await;
+        let epoch_wait = self
+            .options
+            .epoch_wait
+            .map_or(DEFAULT_EPOCH_WAIT, ShortDuration::get);
+        sleep(epoch_wait).await;
+
         if self.options.allow_no_epoch {
             match no_epoch::check(self.client, self.lock).await {
                 Ok(()) => {
@@ -129,12 +141,14 @@ impl Waiter<'_> {
                 Err(reason) => report(&format!("--allow-no-epoch does not apply: {reason}")),
             }
         }
+
         if self.options.epoch_wait.is_none() {
             let Some(wait) = self.options.wait else {
                 return pending().await;
             };
             sleep_until(start + wait.get()).await;
         }
+
         let code = if self.progress.borrow().is_unanswered {
             NO_OPERATOR
         } else {
@@ -178,6 +192,7 @@ impl Waiter<'_> {
         }
     }
 
+    /// Why there is no epoch. Empty if that is not known.
     fn reason(&self) -> String {
         match &self.progress.borrow().hold {
             Hold::Waiting(reason) | Hold::Lost(reason) => reason.clone(),

@@ -68,23 +68,15 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     if let (Some(object), None, false) = (&args.lock, args.output, args.watch) {
         return show(&client, &namespace, object, args).await;
     }
-    let read = async || {
-        let Some(object) = &args.lock else {
-            let namespace = (!args.all_namespaces).then_some(namespace.as_str());
-            return Listing::read(&client, namespace, args.selector.as_deref()).await;
-        };
-        let lock = gather::lock_name(&client, &namespace, object).await?;
-        Ok(Listing::of_one(
-            &gather(client.clone(), &namespace, &lock).await?,
-        ))
-    };
+
     let mut printer = Printer::new(
         args.output,
         args.all_namespaces,
         args.lock.is_none() && !args.watch,
     );
+
     let mut started = Instant::now();
-    let mut listing = read().await?;
+    let mut listing = read_listing(&client, &namespace, args).await?;
     loop {
         for note in printer.new_notes(&listing.notes) {
             writeln!(io::stderr(), "{}", printable(&note))?;
@@ -94,12 +86,14 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
             "{}",
             printer.changes(&listing.locks, Timestamp::now())?
         )?;
+
         if !args.watch {
             return Ok(0);
         }
+
         tokio::time::sleep(WATCH_INTERVAL.max(started.elapsed() * PAUSE_FACTOR)).await;
         started = Instant::now();
-        match read().await {
+        match read_listing(&client, &namespace, args).await {
             Ok(next) => listing = next,
             Err(error) => {
                 listing.notes = vec![format!("Warning: the output is out of date: {error}")];
@@ -108,6 +102,19 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     }
 }
 
+/// Reads the named lock, or else all selected locks.
+async fn read_listing(client: &Client, namespace: &str, args: &Args) -> Result<Listing, Failure> {
+    let Some(object) = &args.lock else {
+        let namespace = (!args.all_namespaces).then_some(namespace);
+        return Listing::read(client, namespace, args.selector.as_deref()).await;
+    };
+
+    let lock = gather::lock_name(client, namespace, object).await?;
+    let details = gather(client.clone(), namespace, &lock).await?;
+    Ok(Listing::of_one(&details))
+}
+
+/// Prints the details of one lock, or its fixes.
 async fn show(
     client: &Client,
     namespace: &str,
@@ -116,8 +123,10 @@ async fn show(
 ) -> Result<u8, Failure> {
     let lock = gather::lock_name(client, namespace, object).await?;
     let details = gather(client.clone(), namespace, &lock).await?;
+
     let now = Timestamp::now();
     let since = args.since.map(ShortDuration::get);
+
     if args.fixes {
         let problems = problems::with_own_checks(
             &details,
@@ -128,6 +137,7 @@ async fn show(
         write!(io::stdout(), "{}", fixes::render(&details, &problems, now))?;
         return Ok(0);
     }
+
     let mut text = render(&details, since, now);
     if args.conditions {
         text += &render::lock_conditions(&details, now);
@@ -135,6 +145,7 @@ async fn show(
     if let ObjectName::Boundary(name) = object {
         text += &render::boundary_conditions(&details, name, now);
     }
+
     write!(io::stdout(), "{text}")?;
     Ok(0)
 }

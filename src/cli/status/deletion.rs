@@ -12,6 +12,7 @@ pub(super) fn consequence(
 ) -> Option<String> {
     spec.guard_mode()
         .filter(|mode| *mode == GuardMode::Enforce)?;
+
     let kind = spec.type_.kind();
     let text = if additions?.spec.deletion_policy == Some(DeletionPolicy::Open) {
         "the guard opens, also if the lock is deleted, so the application keeps writing (deletionPolicy: Open)"
@@ -20,6 +21,7 @@ pub(super) fn consequence(
     } else {
         "the guard stays closed until an administrator removes it, which can stop the application"
     };
+
     let can_open =
         additions?.spec.deletion_policy.is_none() && (kind.guards_tables || kind.fences_account);
     Some(format!(

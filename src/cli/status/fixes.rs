@@ -14,6 +14,7 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
         details.lock.namespace().unwrap_or_default(),
         details.lock.name_any()
     );
+
     let boundaries = details.boundaries.iter().map(|boundary| {
         let additions = details
             .additions
@@ -25,6 +26,7 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
             json!(Extended::<WriteBoundary>::new(boundary.clone(), additions)),
         )
     });
+
     let objects = boundaries.chain([(None, json!(details.lock))]);
     let declarations = objects
         .map(|(name, object)| {
@@ -37,5 +39,6 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
             )
         })
         .collect();
+
     fix_script::render(&lock, &declarations, problems, now)
 }

@@ -10,7 +10,7 @@ use fencedlock_core::{
     epoch::term::LeaseView,
 };
 use fencedlock_rules::{
-    installation::{Note, guard::AdmissionGuard, heartbeat::status_written_at},
+    installation::{Installation, Note, guard::AdmissionGuard, heartbeat::status_written_at},
     trial::Trial,
 };
 use k8s_openapi::{
@@ -35,14 +35,14 @@ pub(super) struct LockDetails {
     /// The time at which the held Lease expired, by the API server's clock.
     pub(super) lease_expired: Option<Timestamp>,
     pub(super) events: Vec<Event>,
-    /// For each ServiceAccount boundary in mode Observe, what its pods show.
+    /// For each ServiceAccount boundary in mode Observe, the evidence from its pods on whether mode Enforce is safe.
     pub(super) trials: BTreeMap<String, Result<Trial, String>>,
     /// Error messages for the kinds that could not be listed.
     pub(super) list_errors: Vec<String>,
 }
 
 impl LockDetails {
-    /// A lock with its boundaries and its Lease, before any check.
+    /// A lock with its boundaries and its Lease, without the checks for an outdated status.
     pub(super) fn new(
         lock: Extended<FencedLock>,
         boundaries: Vec<Extended<WriteBoundary>>,
@@ -52,12 +52,14 @@ impl LockDetails {
             .into_iter()
             .map(|boundary| ((boundary.name_any(), boundary.additions), boundary.object))
             .unzip();
+
         let expired_at = lease.iter().flatten().find_map(DatedLease::expired_at);
         let lease = lease.map(|dated| dated.map(|dated| LeaseView::from(dated.lease)));
         let is_held = lease
             .iter()
             .flatten()
             .any(|lease| !matches!(lease.holder, Ok(None)));
+
         Self {
             lock,
             boundaries,
@@ -85,6 +87,7 @@ pub(super) async fn lock_name(
     let ObjectName::Boundary(name) = object else {
         return Ok(object.name().to_owned());
     };
+
     let failure = |text: String| {
         Err(Failure::Other(format!(
             "WriteBoundary {namespace}/{name}{text}"
@@ -102,6 +105,7 @@ pub(super) async fn lock_name(
         }
         Err(error) => return failure(format!(": {}", apiserver::error_message(&error))),
     };
+
     match Api::<FencedLock>::namespaced(client.clone(), namespace)
         .get_metadata_opt(&lock)
         .await
@@ -119,6 +123,7 @@ pub(super) async fn gather(
     name: &str,
 ) -> Result<LockDetails, Failure> {
     let lock: Extended<FencedLock> = get_lock(&client, namespace, name).await?;
+
     // Boundaries and Events are optional: without permission to list them, the rest is still useful.
     let mut list_errors = Vec::new();
     let api = Api::<Extended<WriteBoundary>>::namespaced(client.clone(), namespace);
@@ -130,9 +135,12 @@ pub(super) async fn gather(
     for error in &mut list_errors {
         error.push_str(". Their guards were not checked");
     }
-    boundaries.retain(|b| {
-        b.spec.lock_ref.name == name || lock.spec.write_boundaries.contains(&b.name_any())
+
+    boundaries.retain(|boundary| {
+        boundary.spec.lock_ref.name == name
+            || lock.spec.write_boundaries.contains(&boundary.name_any())
     });
+
     let lease = match &lock.spec.coordinator.lease {
         None => Ok(None),
         Some(lease) => {
@@ -143,6 +151,7 @@ pub(super) async fn gather(
             .await
         }
     };
+
     let mut details = LockDetails::new(
         lock,
         boundaries,
@@ -150,6 +159,7 @@ pub(super) async fn gather(
     );
     check_installation(&client, std::slice::from_mut(&mut details)).await;
     details.trials = scan::trial::gather(&client, &details.lock, &details.boundaries).await;
+
     let selector =
         ListParams::default().fields(&format!("regarding.name={name},regarding.kind=FencedLock"));
     let mut events = items_or_note(
@@ -159,7 +169,8 @@ pub(super) async fn gather(
             .await,
         &mut list_errors,
     );
-    events.sort_by_key(|e| e.event_time.as_ref().map(|t| t.0));
+    events.sort_by_key(|event| event.event_time.as_ref().map(|time| time.0));
+
     Ok(LockDetails {
         events,
         list_errors,
@@ -169,73 +180,80 @@ pub(super) async fn gather(
 
 /// Checks the operator and the admission guards, and withdraws the verdicts of guards that are not in force.
 pub(super) async fn check_installation(client: &Client, locks: &mut [LockDetails]) -> Vec<Note> {
-    let guard = |lock: &FencedLock, boundary: &WriteBoundary| {
-        let name = (
-            lock.metadata.namespace.as_deref()?,
-            boundary.metadata.name.as_deref()?,
-        );
-        AdmissionGuard::of(
-            name,
-            &boundary.spec,
-            boundary.status.as_ref()?,
-            &lock.spec,
-            lock.status.as_ref(),
-        )
-    };
     let mut guards = BTreeSet::new();
     for details in &*locks {
         guards.extend(
             details
                 .boundaries
                 .iter()
-                .filter_map(|boundary| guard(&details.lock, boundary)),
+                .filter_map(|boundary| admission_guard(&details.lock, boundary)),
         );
     }
     let installation = scan::installation::read(client, guards).await;
-    let mut namespaces = BTreeMap::<String, Option<Timestamp>>::new();
-    for LockDetails {
-        lock,
-        boundaries,
-        additions,
-        ..
-    } in &mut *locks
-    {
-        let lock: &FencedLock = lock;
-        let written_at = namespaces
-            .entry(lock.namespace().unwrap_or_default())
-            .or_default();
-        *written_at = status_written_at(lock.managed_fields()).max(*written_at);
-        for boundary in boundaries {
-            *written_at = status_written_at(boundary.managed_fields()).max(*written_at);
-            if let Some(guard) = guard(lock, boundary)
-                && let Some(status) = &mut boundary.status
-                && installation.correct(&guard, status)
-            {
-                additions
-                    .entry(boundary.name_any())
-                    .or_default()
-                    .status
-                    .checked_at = Some(Time(Timestamp::now()));
-            }
-        }
+
+    let namespaces = last_status_writes(locks);
+    for details in &mut *locks {
+        withdraw_verdicts(&installation, details);
     }
+
     let namespaces: BTreeMap<_, _> = namespaces
         .iter()
         .map(|(name, time)| (name.as_str(), *time))
         .collect();
+
     for details in locks {
-        let own = namespaces.get_key_value(
-            details
-                .lock
-                .metadata
-                .namespace
-                .as_deref()
-                .unwrap_or_default(),
-        );
+        let namespace = details.lock.metadata.namespace.as_deref();
+        let own = namespaces.get_key_value(namespace.unwrap_or_default());
         details.notes =
             installation.notes(&own.map(|(name, time)| (*name, *time)).into_iter().collect());
     }
+
     installation.notes(&namespaces)
+}
+
+/// The admission policy that guards a boundary. `None` if it has no status, or another kind of guard.
+fn admission_guard(lock: &FencedLock, boundary: &WriteBoundary) -> Option<AdmissionGuard> {
+    let name = (
+        lock.metadata.namespace.as_deref()?,
+        boundary.metadata.name.as_deref()?,
+    );
+    AdmissionGuard::of(
+        name,
+        &boundary.spec,
+        boundary.status.as_ref()?,
+        &lock.spec,
+        lock.status.as_ref(),
+    )
+}
+
+/// For each namespace, when the status of one of these locks or their boundaries was last written.
+fn last_status_writes(locks: &[LockDetails]) -> BTreeMap<String, Option<Timestamp>> {
+    let mut namespaces = BTreeMap::<String, Option<Timestamp>>::new();
+    for details in locks {
+        let lock: &FencedLock = &details.lock;
+        let written_at = namespaces
+            .entry(lock.namespace().unwrap_or_default())
+            .or_default();
+
+        *written_at = status_written_at(lock.managed_fields()).max(*written_at);
+        for boundary in &details.boundaries {
+            *written_at = status_written_at(boundary.managed_fields()).max(*written_at);
+        }
+    }
+    namespaces
+}
+
+/// Withdraws the verdict of each of the lock's boundaries whose admission policy is not in force.
+fn withdraw_verdicts(installation: &Installation, details: &mut LockDetails) {
+    for boundary in &mut details.boundaries {
+        if let Some(guard) = admission_guard(&details.lock, boundary)
+            && let Some(status) = &mut boundary.status
+            && installation.correct(&guard, status)
+        {
+            let additions = details.additions.entry(boundary.name_any()).or_default();
+            additions.status.checked_at = Some(Time(Timestamp::now()));
+        }
+    }
 }
 
 /// Returns the items of a list, or records its error in `list_errors` and returns none.

@@ -20,7 +20,7 @@ use crate::cli::failure::Failure;
 /// A namespace and a name.
 type Key = (String, String);
 
-/// Some locks at one moment.
+/// The selected locks, as they were at one moment.
 pub(super) struct Listing {
     /// Sorted by namespace and name.
     pub(super) locks: Vec<Row>,
@@ -56,6 +56,7 @@ impl Listing {
             label_selector: selector.map(str::to_owned),
             ..ListParams::default()
         };
+
         let objects = list::<FencedLock>(client, namespace, params).await.map_err(|error| {
             Failure::Other(match error {
                 kube::Error::Api(status) if status.code == 404 => {
@@ -65,6 +66,7 @@ impl Listing {
                 error => format!("the locks cannot be listed: {}", apiserver::error_message(&error)),
             })
         })?;
+
         if objects.is_empty() {
             let scope = namespace
                 .map(|namespace| format!(" in namespace {namespace}"))
@@ -74,21 +76,25 @@ impl Listing {
                 notes: vec![format!("No locks found{scope}.")],
             });
         }
+
         let mut notes = Vec::new();
         let related = Related::read(client, namespace, &mut notes).await;
-        let (mut details, mut locks) = (Vec::new(), Vec::new());
+        let mut details = Vec::new();
+        let mut locks = Vec::new();
         for object in objects {
             match object.clone().try_parse() {
                 Ok(lock) => details.push(related.details(lock)),
                 Err(error) => locks.push(Row::malformed(object, &error.to_string())),
             }
         }
+
         notes.extend(
             check_installation(client, &mut details)
                 .await
                 .iter()
                 .map(describe),
         );
+
         let now = Timestamp::now();
         locks.extend(details.iter().map(|details| Row::new(details, now)));
         locks.sort_by(|a, b| (&a.namespace, &a.name).cmp(&(&b.namespace, &b.name)));
@@ -114,6 +120,7 @@ impl Related {
             list::<WriteBoundary>(client, namespace, ListParams::default()),
             DatedLease::list(&api, "")
         );
+
         let boundaries = boundaries.map_err(|error| apiserver::error_message(&error));
         let leases = leases.map_err(|error| apiserver::error_message(&error));
         notes.extend(
@@ -123,21 +130,25 @@ impl Related {
                 .map(|cause| unread("WriteBoundaries", cause)),
         );
         notes.extend(leases.as_ref().err().map(|cause| unread("Leases", cause)));
+
         let boundaries: BTreeMap<_, Extended<WriteBoundary>> = boundaries
             .into_iter()
             .flatten()
             .filter_map(|object| Some((key(&object), object.try_parse().ok()?)))
             .collect();
+
         let mut referring = BTreeMap::<_, Vec<_>>::new();
         for ((namespace, name), boundary) in &boundaries {
             let lock = (namespace.clone(), boundary.spec.lock_ref.name.clone());
             referring.entry(lock).or_default().push(name.clone());
         }
+
         let leases = leases.map(|all| {
             all.into_iter()
                 .map(|dated| (key(&dated.lease), dated))
                 .collect()
         });
+
         Self {
             boundaries,
             referring,
@@ -145,6 +156,7 @@ impl Related {
         }
     }
 
+    /// Joins a lock with its Lease, and with the boundaries that it lists or that refer to it.
     fn details(&self, lock: Extended<FencedLock>) -> LockDetails {
         let sibling = |name: &String| (lock.namespace().unwrap_or_default(), name.clone());
         let names: BTreeSet<_> = self
@@ -154,10 +166,12 @@ impl Related {
             .flatten()
             .chain(&lock.spec.write_boundaries)
             .collect();
+
         let boundaries = names
             .into_iter()
             .filter_map(|name| self.boundaries.get(&sibling(name)));
         let boundaries = boundaries.cloned().collect();
+
         let lease = match (&lock.spec.coordinator.lease, &self.leases) {
             (None, _) => Ok(None),
             (Some(lease), Ok(all)) => Ok(all.get(&sibling(&lease.name)).cloned()),
@@ -193,6 +207,7 @@ fn describe(note: &Note) -> String {
     )
 }
 
+/// The note about a kind of object that could not be listed.
 fn unread(kind: &str, cause: &str) -> String {
     format!(
         "Note: {kind} could not be read, so the recorded statuses were not compared with them: {cause}"

@@ -58,6 +58,7 @@ impl Printer {
             &mut self.printed,
             locks.iter().map(|row| (key(row), row.clone())).collect(),
         );
+
         let mut changed: Vec<_> = locks
             .iter()
             .filter(|row| {
@@ -68,16 +69,18 @@ impl Printer {
             .collect();
         let gone: Vec<_> = before.into_values().map(gone).collect();
         changed.extend(&gone);
+
         if self.is_table() {
             return Ok(self.table(&changed, now));
         }
+
         let objects = changed.into_iter().map(|row| &row.object);
         if self.is_list {
-            return self.document(
+            return self.serialize(
                 &json!({"apiVersion": "v1", "kind": "List", "items": objects.collect::<Vec<_>>()}),
             );
         }
-        objects.map(|object| self.document(object)).collect()
+        objects.map(|object| self.serialize(object)).collect()
     }
 
     const fn is_table(&self) -> bool {
@@ -100,7 +103,8 @@ impl Printer {
         }
     }
 
-    fn document(&self, value: &Value) -> io::Result<String> {
+    /// The value as a JSON or YAML document.
+    fn serialize(&self, value: &Value) -> io::Result<String> {
         if self.format == Some(Format::Json) {
             return Ok(serde_json::to_string_pretty(value)? + "\n");
         }
@@ -110,8 +114,10 @@ impl Printer {
         ))
     }
 
+    /// Formats the rows, with the header before the first ones. Columns only ever grow, so that `--watch` stays aligned.
     fn table(&mut self, rows: &[&Row], now: Timestamp) -> String {
         let shown = usize::from(!self.shows_namespace)..2 + self.columns();
+
         let mut lines: Vec<Vec<String>> = Vec::new();
         if self.widths.is_empty() && !rows.is_empty() {
             lines.push(
@@ -123,6 +129,7 @@ impl Printer {
             );
             self.widths = vec![0; shown.len()];
         }
+
         lines.extend(rows.iter().map(|row| {
             let cells = row.cells.iter().map(|cell| printable(&cell.display(now)));
             [row.namespace.clone(), row.name.clone()]
@@ -130,11 +137,13 @@ impl Printer {
                 .chain(cells)
                 .collect()
         }));
+
         for line in &lines {
             for (width, cell) in iter::zip(&mut self.widths, &line[shown.clone()]) {
                 *width = (*width).max(cell.chars().count() + GAP);
             }
         }
+
         let pad = |line: &Vec<String>| {
             let cells = iter::zip(&self.widths, &line[shown.clone()])
                 .map(|(&width, cell)| format!("{cell:width$}"));

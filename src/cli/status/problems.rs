@@ -50,7 +50,8 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
                     recorded.map_or(&[], Vec::as_slice),
                 ));
             }
-            // The boundary may not be read, or refers to another lock. The lock's own list has the most urgent ones.
+            // The boundary could not be read, or refers to another lock. The lock's status repeats its most urgent
+            // problems.
             _ => {
                 let recorded = details.lock.additions.status.problems.iter();
                 inherited.extend(
@@ -61,6 +62,7 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
             }
         }
     }
+
     problems::of_lock(&details.lock, status, inherited)
 }
 
@@ -85,6 +87,7 @@ pub(super) fn with_own_checks(
     now: Timestamp,
 ) -> Vec<Problem> {
     let mut problems: Vec<_> = outages(details).chain(list(details, status)).collect();
+
     if details.lease_expired.is_some()
         && problems
             .iter()
@@ -94,6 +97,7 @@ pub(super) fn with_own_checks(
             "the holder has stopped renewing its Lease: check that another candidate is running";
         problems.push(Problem::new(reason::RENEWALS_STOPPED, message));
     }
+
     for (name, readiness) in readiness(details, status, since, now) {
         let is_observing = |problem: &&mut Problem| {
             problem.reason == reason::OBSERVING && problem.boundary.as_ref() == Some(&name)
@@ -116,12 +120,15 @@ pub(super) fn with_own_checks(
             problem.fix = switch_to_enforce(&details.lock).map(|fix| fix.with_caution(UNCOUNTED));
         }
     }
+
     problems
 }
 
-/// The switch also removes the suppression that `init` added, which the audit would later report as expired.
+/// The fix that sets mode Enforce. It also removes the suppression that `init` added, which the audit would later
+/// report as expired.
 fn switch_to_enforce(lock: &FencedLock) -> Option<Fix> {
     let mut fix = Fix::spec(&json!({"mode": "Enforce"}))?;
+
     let annotation = format!("{}{}", suppress::PREFIX, BOUNDARY_NOT_PROVEN.id);
     if lock
         .annotations()
@@ -137,7 +144,8 @@ fn switch_to_enforce(lock: &FencedLock) -> Option<Fix> {
     Some(fix)
 }
 
-/// Whether the boundary has a working guard whose switch can never be shown to be safe.
+/// Whether the boundary has a working guard that lists users instead of counting writes. Such a guard cannot show
+/// that mode Enforce is safe.
 fn only_lists_users(boundary: &WriteBoundary) -> bool {
     let status = boundary
         .status
@@ -154,29 +162,42 @@ pub(super) fn readiness(
     since: Option<Duration>,
     now: Timestamp,
 ) -> Vec<(String, Readiness)> {
-    let assessed = details.boundaries.iter().filter_map(|boundary| {
-        let name = boundary.name_any();
-        let added = details
-            .additions
-            .get(&name)
-            .map(|additions| &additions.status);
-        let unlisted = added.and_then(|added| added.unlisted_writers.as_ref());
-        let last_claim_at = added
-            .and_then(|added| added.last_claim_at.as_ref())
-            .map(|time| time.0);
-        let input = ReadinessInput {
-            boundary,
-            lock: status,
-            unlisted,
-            problems: added.map_or(&[], |added| &added.problems),
-            last_claim_at,
-            trial: details.trials.get(&name),
-            since,
-            now,
-        };
-        Some((name.clone(), readiness::assess(&input)?))
-    });
-    assessed.collect()
+    details
+        .boundaries
+        .iter()
+        .filter_map(|boundary| boundary_readiness(details, boundary, status, since, now))
+        .collect()
+}
+
+/// The boundary's name, and whether mode Enforce is safe there. `None` unless it is in mode Observe.
+fn boundary_readiness(
+    details: &LockDetails,
+    boundary: &WriteBoundary,
+    status: &FencedLockStatus,
+    since: Option<Duration>,
+    now: Timestamp,
+) -> Option<(String, Readiness)> {
+    let name = boundary.name_any();
+    let added = details
+        .additions
+        .get(&name)
+        .map(|additions| &additions.status);
+    let unlisted = added.and_then(|added| added.unlisted_writers.as_ref());
+    let last_claim_at = added
+        .and_then(|added| added.last_claim_at.as_ref())
+        .map(|time| time.0);
+
+    let input = ReadinessInput {
+        boundary,
+        lock: status,
+        unlisted,
+        problems: added.map_or(&[], |added| &added.problems),
+        last_claim_at,
+        trial: details.trials.get(&name),
+        since,
+        now,
+    };
+    Some((name.clone(), readiness::assess(&input)?))
 }
 
 /// Says whether the lock's data is protected.
@@ -186,6 +207,7 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
     let is_locked_out = list(details, status)
         .iter()
         .any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM);
+
     match (status.verdict, status.fenced) {
         (None, _) => {
             "It is unknown whether the data is protected, because no operator has evaluated this lock."
@@ -247,7 +269,8 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
     }
 }
 
-/// Whether the lock's only gap is the usual one of a process that both serves requests and takes locks.
+/// Whether the lock's only gap is that writes without a claim pass, as is usual for a process that both serves
+/// requests and takes locks.
 fn only_unclaimed_writes_pass(details: &LockDetails) -> bool {
     let only_that = details.boundaries.iter().all(|boundary| {
         boundary.status.as_ref().is_some_and(|status| {
@@ -267,6 +290,7 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
     if problems.is_empty() {
         return String::new();
     }
+
     let mut text = String::from("\nTo fix, most urgent first:\n");
     for (number, problem) in (1..).zip(problems) {
         let checked = problem
@@ -282,11 +306,10 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
         );
         let _ = writeln!(text, "     {}", printable(&problem.message));
     }
+
     if problems.iter().any(|problem| problem.fix.is_some()) {
-        let (name, namespace) = (
-            details.lock.name_any(),
-            details.lock.namespace().unwrap_or_default(),
-        );
+        let name = details.lock.name_any();
+        let namespace = details.lock.namespace().unwrap_or_default();
         let _ = writeln!(
             text,
             "For the SQL, commands and YAML, run: fencedlock status {name} -n {namespace} --fixes"

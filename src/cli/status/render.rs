@@ -5,12 +5,13 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_audit::table;
 use fencedlock_core::{
     api::{
-        BoundaryAdditions, BoundaryVerdict, Coverage, CoverageExt, FencedLockStatus, InFlight,
-        Observed, OwnerGrant, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
+        BoundaryAdditions, BoundaryStatus, BoundaryVerdict, Coverage, CoverageExt,
+        FencedLockStatus, InFlight, Observed, ObservedWriter, OwnerGrant, Refuse,
+        ServiceAccountBoundary, Verdict, WriteBoundary,
         conditions::{find, lock as on_lock, reason},
         kinds::WriteBoundarySpecExt,
     },
-    epoch::recorded::GrantState,
+    epoch::{recorded::GrantState, term::LeaseView},
     util::text::{age, plural, printable, shorten},
 };
 use fencedlock_rules::{
@@ -24,7 +25,7 @@ use kube::ResourceExt;
 
 use super::{deletion, gather::LockDetails, problems};
 
-/// The lock's status without the claims that no longer hold, and the boundaries whose verdict has expired.
+/// The lock's status without the statements that are no longer true, and the boundaries whose verdict has expired.
 pub(super) fn current_status(
     details: &LockDetails,
     now: Timestamp,
@@ -39,23 +40,55 @@ pub(super) fn current_status(
 
 /// Renders the output. Pure, so that it can be tested without a cluster.
 pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timestamp) -> String {
-    let spec = &details.lock.spec;
     let (status, expired) = current_status(details, now);
     let found = problems::with_own_checks(details, &status, since, now);
+
     let mut text = format!(
         "{}\n{}\n",
         problems::summary(details, &status),
         problems::render(details, &found, now)
     );
+
     let mut printed = PrintedMessages::default();
     for problem in &found {
         printed.deduplicate(&problem.message);
     }
-    let ended_grant = ended_grant(details, &status).map(|(_, message)| message);
+
+    text.push_str(&overview(details, &status, since, now));
+    text.push_str(&boundaries(details, &status, &expired, now));
+    for boundary in &details.boundaries {
+        text.push_str(&boundary_details(
+            boundary,
+            details.additions.get(&boundary.name_any()),
+            now,
+        ));
+    }
+    text.push_str(&refused_writes(details, now));
+    text.push_str(&events(&details.events, &mut printed, now));
+
+    let notes = details.notes.iter().filter(|note| !note.is_outage);
+    for explanation in notes.map(|note| &note.text).chain(&details.list_errors) {
+        let _ = writeln!(text, "\nNote: {}", printable(explanation));
+    }
+    text
+}
+
+/// The labelled lines that describe the lock itself, from its name to its epoch.
+fn overview(
+    details: &LockDetails,
+    status: &FencedLockStatus,
+    since: Option<Duration>,
+    now: Timestamp,
+) -> String {
+    let spec = &details.lock.spec;
+    let ended_grant = ended_grant(details, status).map(|(_, message)| message);
+
+    let mut text = String::new();
     let mut line = |label: &str, value: &str| {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "{label:<14}{}", printable(value));
     };
+
     line(
         "Lock:",
         &format!(
@@ -69,46 +102,32 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
         "Purpose:",
         spec.purpose.as_deref().unwrap_or("(none declared)"),
     );
-    line("Verdict:", &verdict(details, &status, now));
+    line("Verdict:", &verdict(details, status, now));
     line(
         "Fenced:",
-        &fenced::column(&status).unwrap_or_else(|| "unknown".into()),
+        &fenced::column(status).unwrap_or_else(|| "unknown".into()),
     );
+
     if spec.has_database_epochs() {
         line(
             "Grant:",
             "none: each worker takes the fence of its key in the database",
         );
     } else {
-        line(
-            "Grant:",
-            &ended_grant.unwrap_or_else(|| grant(&status, now)),
-        );
+        line("Grant:", &ended_grant.unwrap_or_else(|| grant(status, now)));
     }
     line("Coordinator:", &coordinator(details, now));
     line(
         "Epoch:",
         &status
             .epoch
-            .map_or_else(|| "none issued yet".into(), |e| e.to_string()),
+            .map_or_else(|| "none issued yet".into(), |epoch| epoch.to_string()),
     );
-    for (name, readiness) in problems::readiness(details, &status, since, now) {
+
+    for (name, readiness) in problems::readiness(details, status, since, now) {
         line("Enforce:", &enforce_line(&name, &readiness));
     }
-    text.push_str(&boundaries(details, &status, &expired, now));
-    for boundary in &details.boundaries {
-        text.push_str(&boundary_details(
-            boundary,
-            details.additions.get(&boundary.name_any()),
-            now,
-        ));
-    }
-    text.push_str(&refused_writes(details, now));
-    text.push_str(&events(&details.events, &mut printed, now));
-    let notes = details.notes.iter().filter(|note| !note.is_outage);
-    for explanation in notes.map(|note| &note.text).chain(&details.list_errors) {
-        let _ = writeln!(text, "\nNote: {}", printable(explanation));
-    }
+
     text
 }
 
@@ -134,6 +153,7 @@ impl PrintedMessages {
         {
             return text.replace(earlier, "(as above)");
         }
+
         if text.len() > 60 {
             self.0.push(text.clone());
         }
@@ -145,6 +165,7 @@ fn verdict(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> 
     let Some(verdict) = status.verdict else {
         return "none yet: is the operator running?".into();
     };
+
     let mut text = format!(
         "{verdict:?} ({})",
         status.reason.as_deref().unwrap_or_default()
@@ -152,6 +173,7 @@ fn verdict(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> 
     if let Some(proven) = &status.proven_at {
         let _ = write!(text, ", proven {} ago", age(proven.0, now));
     }
+
     if verdict < Verdict::RiskAccepted {
         let faulty = status
             .boundaries
@@ -166,6 +188,7 @@ fn verdict(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> 
     } else if let Some(until) = &details.lock.additions.status.valid_until {
         let _ = write!(text, ", valid until {}", until.0);
     }
+
     if status.observed_generation != details.lock.metadata.generation {
         text.push_str(", for an earlier generation of the spec");
     }
@@ -189,43 +212,54 @@ fn coordinator(details: &LockDetails, now: Timestamp) -> String {
             external.system, external.token
         );
     }
+
     let name = spec
         .lease
         .as_ref()
-        .map(|l| l.name.as_str())
+        .map(|lease| lease.name.as_str())
         .unwrap_or_default();
     match &details.lease {
         Err(explanation) => format!("Lease {name}, which cannot be read: {explanation}"),
         Ok(None) => format!("Lease {name}, which does not exist"),
-        Ok(Some(lease)) => {
-            let holder = match &lease.holder {
-                Ok(Some(holder)) => format!("held by {:?}", shorten(holder.as_str(), 80)),
-                Ok(None) => "not held".into(),
-                Err(error) => format!("held by an identity that cannot get an epoch: {error}"),
-            };
-            let renewed = lease
-                .renew_time
-                .map(|t| match t.duration_since(now).as_secs() {
-                    // Tolerate a small clock skew.
-                    ..60 => format!(", renewed {} ago", age(t, now)),
-                    _ => format!(", renewed at {t}, which is in the future"),
-                });
-            let renewed = renewed.unwrap_or_default();
-            let duration = lease
-                .duration_seconds
-                .map(|s| format!(", lasts {s}s"))
-                .unwrap_or_default();
-            let expired = details
-                .lease_expired
-                .map(|at| format!(", expired {} ago", age(at, now)))
-                .unwrap_or_default();
-            format!("Lease {name}, {holder}{renewed}{duration}{expired}")
-        }
+        Ok(Some(lease)) => describe_lease(name, lease, details.lease_expired, now),
     }
 }
 
-/// Describes a grant that the status records as active, although its holder no longer holds the Lease: in one
-/// word, and in a message.
+/// The holder of a Lease, its last renewal, its duration, and when it expired.
+fn describe_lease(
+    name: &str,
+    lease: &LeaseView,
+    expired_at: Option<Timestamp>,
+    now: Timestamp,
+) -> String {
+    let holder = match &lease.holder {
+        Ok(Some(holder)) => format!("held by {:?}", shorten(holder.as_str(), 80)),
+        Ok(None) => "not held".into(),
+        Err(error) => format!("held by an identity that cannot get an epoch: {error}"),
+    };
+
+    let renewed = lease
+        .renew_time
+        .map(|t| match t.duration_since(now).as_secs() {
+            // Tolerate a small clock skew.
+            ..60 => format!(", renewed {} ago", age(t, now)),
+            _ => format!(", renewed at {t}, which is in the future"),
+        });
+    let renewed = renewed.unwrap_or_default();
+
+    let duration = lease
+        .duration_seconds
+        .map(|s| format!(", lasts {s}s"))
+        .unwrap_or_default();
+    let expired = expired_at
+        .map(|at| format!(", expired {} ago", age(at, now)))
+        .unwrap_or_default();
+
+    format!("Lease {name}, {holder}{renewed}{duration}{expired}")
+}
+
+/// Describes a grant that the status records as active, although its owner has lost the Lease or let it expire.
+/// Returns one word for the table, and a message.
 pub(super) fn ended_grant(
     details: &LockDetails,
     status: &FencedLockStatus,
@@ -234,11 +268,13 @@ pub(super) fn ended_grant(
         .grant
         .as_ref()
         .filter(|grant| grant.state == GrantState::Active)?;
+
     let owner = format!(
         "{:?} (epoch {})",
         shorten(grant.holder.as_str(), 80),
         grant.epoch
     );
+
     let holder = details
         .lease
         .as_ref()
@@ -251,13 +287,14 @@ pub(super) fn ended_grant(
         );
         return Some(("Ended", message));
     }
+
     let message = format!(
         "expired: {owner} stopped renewing the Lease; the guards admit it until another worker takes over"
     );
     details.lease_expired.map(|_| ("Expired", message))
 }
 
-/// Describes the current holder's grant. If the holder may not work, includes the duration and the reason.
+/// Describes the current owner's grant. If the owner may not work, includes the duration and the reason.
 fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
     if let Some(owner) = status
         .owner
@@ -277,6 +314,7 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
             age(owner.since.0, now)
         );
     }
+
     if let Some(revoked) = &status.revoked {
         let holder = shorten(revoked.holder.as_str(), 80);
         let reason = printable(&revoked.reason);
@@ -285,6 +323,7 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
             revoked.epoch, revoked.state
         );
     }
+
     if let (None, Some(owner), Some(epoch)) = (&status.grant, &status.owner, status.epoch) {
         // The owner of a lock outside Kubernetes has no grant: it took the fence itself.
         return format!(
@@ -293,6 +332,7 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
             age(owner.since.0, now)
         );
     }
+
     let Some(grant) = &status.grant else {
         return "none".into();
     };
@@ -314,42 +354,11 @@ fn boundaries(
     if status.boundaries.is_empty() {
         return "\nWrite boundaries: none\n".into();
     }
-    let listed = &details.lock.spec.write_boundaries;
+
     let rows: Vec<_> = status
         .boundaries
         .iter()
-        .map(|b| {
-            let object = details.boundaries.iter().find(|o| o.name_any() == b.name);
-            let state = object.and_then(|o| o.status.as_ref());
-            // If the boundary could not be read, it is unknown whether it has a proof.
-            let unproven = if object.is_some() { "never" } else { "-" };
-            vec![
-                b.name.clone(),
-                b.type_.map_or_else(|| "-".into(), |t| t.to_string()),
-                b.verdict
-                    .map_or_else(|| "Missing".into(), |v| format!("{v:?}")),
-                expired
-                    .get(&b.name)
-                    .copied()
-                    .or_else(|| state?.reason.as_deref())
-                    .unwrap_or("-")
-                    .to_owned(),
-                b.fence.map_or_else(|| "-".into(), |f| f.to_string()),
-                state.and_then(|s| s.proof.as_ref()).map_or_else(
-                    || unproven.into(),
-                    |p| format!("{} ago", age(p.proven_at.0, now)),
-                ),
-                details
-                    .checked_at(&b.name)
-                    .map_or_else(|| "-".into(), |at| format!("{} ago", age(at, now))),
-                if listed.contains(&b.name) {
-                    "yes"
-                } else {
-                    "no"
-                }
-                .into(),
-            ]
-        })
+        .map(|entry| boundary_row(details, entry, expired, now))
         .collect();
     let table = table::render(
         &[
@@ -358,6 +367,52 @@ fn boundaries(
         &rows,
     );
     format!("\nWrite boundaries:\n{}\n", indent(&table))
+}
+
+/// The cells of one boundary in the table. `entry` is the lock's record of it.
+fn boundary_row(
+    details: &LockDetails,
+    entry: &BoundaryStatus,
+    expired: &recorded::Expired,
+    now: Timestamp,
+) -> Vec<String> {
+    let name = &entry.name;
+    let object = details
+        .boundaries
+        .iter()
+        .find(|object| object.name_any() == *name);
+    let status = object.and_then(|object| object.status.as_ref());
+
+    let reason = expired
+        .get(name)
+        .copied()
+        .or_else(|| status?.reason.as_deref());
+    let proven = match status.and_then(|status| status.proof.as_ref()) {
+        Some(proof) => format!("{} ago", age(proof.proven_at.0, now)),
+        None if object.is_some() => "never".into(),
+        // If the boundary could not be read, it is unknown whether it has a proof.
+        None => "-".into(),
+    };
+    let is_listed = details.lock.spec.write_boundaries.contains(name);
+
+    vec![
+        name.clone(),
+        entry
+            .type_
+            .map_or_else(|| "-".into(), |type_| type_.to_string()),
+        entry
+            .verdict
+            .map_or_else(|| "Missing".into(), |v| format!("{v:?}")),
+        reason.unwrap_or("-").to_owned(),
+        entry
+            .fence
+            .map_or_else(|| "-".into(), |fence| fence.to_string()),
+        proven,
+        details
+            .checked_at(name)
+            .map_or_else(|| "-".into(), |at| format!("{} ago", age(at, now))),
+        if is_listed { "yes" } else { "no" }.into(),
+    ]
 }
 
 /// The coverage and the last claim of a boundary, the reasons for its harmless targets, and its counts in mode Observe.
@@ -369,6 +424,7 @@ fn boundary_details(
     let Some(status) = &boundary.status else {
         return String::new();
     };
+
     let mut rows: Vec<_> = status.coverage.iter().flat_map(Coverage::rows).collect();
     rows.extend(
         additions
@@ -380,9 +436,11 @@ fn boundary_details(
             .keys
             .map(|keys| ("Keys", format!("about {}", keys.estimated_count))),
     );
+
     if let Some(account) = boundary.spec.account_settings() {
         rows.extend(service_account_rows(account, boundary.spec.observes()));
     }
+
     rows.extend(deletion::consequence(&boundary.spec, additions).map(|text| ("If deleted", text)));
     let harmless = boundary.spec.harmless_writes.iter();
     rows.extend(harmless.map(|harmless| {
@@ -391,6 +449,7 @@ fn boundary_details(
             format!("{} is harmless: {}", harmless.target, harmless.reason),
         )
     }));
+
     rows.extend(
         status
             .observed
@@ -398,9 +457,11 @@ fn boundary_details(
             .flat_map(|observed| observed_writes(observed, now))
             .map(|line| ("Would refuse", line)),
     );
+
     if rows.is_empty() {
         return String::new();
     }
+
     let mut text = format!("\nWrite boundary {}:\n", boundary.name_any());
     for (label, value) in rows {
         let _ = writeln!(text, "  {:<15}{}", format!("{label}:"), printable(&value));
@@ -438,6 +499,7 @@ fn service_account_rows(
     } else {
         "waits up to 35 s for a former owner's requests in flight"
     };
+
     let mut rows = vec![
         ("Set to refuse", refuses.to_owned()),
         ("Takeover", takeover.to_owned()),
@@ -455,37 +517,52 @@ fn service_account_rows(
     rows
 }
 
+/// The writes that mode Enforce would refuse: a line with the total, and a line for each writer.
 fn observed_writes(observed: &Observed, now: Timestamp) -> Vec<String> {
-    let writes = |count: u64| plural(usize::try_from(count).unwrap_or(usize::MAX), "write");
     let counted = observed.counted_at.as_ref().map_or_else(
         || "at an unknown time".to_owned(),
         |at| format!("{} ago", age(at.0, now)),
     );
+
     let total = observed
         .would_refuse
         .map(|count| format!("{} in total, counted {counted}", writes(count)));
-    let by_writer = observed.writers.iter().map(|writer| {
-        let count = writer.count.map_or_else(
-            || "writes".to_owned(),
-            |count| format!("at least {}", writes(count)),
-        );
-        let target = writer
-            .target
-            .as_ref()
-            .map(|target| format!(" to {target}"))
-            .unwrap_or_default();
-        let last = writer
-            .last_at
-            .as_ref()
-            .map(|at| format!(", last {} ago", age(at.0, now)))
-            .unwrap_or_default();
-        format!("{count} by {}{target}{last}", writer.role)
-    });
+
+    let by_writer = observed
+        .writers
+        .iter()
+        .map(|writer| describe_writer(writer, now));
+
     total
         .or_else(|| observed.last.clone())
         .into_iter()
         .chain(by_writer)
         .collect()
+}
+
+/// The writes by one role that mode Enforce would refuse.
+fn describe_writer(writer: &ObservedWriter, now: Timestamp) -> String {
+    let count = writer.count.map_or_else(
+        || "writes".to_owned(),
+        |count| format!("at least {}", writes(count)),
+    );
+    let target = writer
+        .target
+        .as_ref()
+        .map(|target| format!(" to {target}"))
+        .unwrap_or_default();
+    let last = writer
+        .last_at
+        .as_ref()
+        .map(|at| format!(", last {} ago", age(at.0, now)))
+        .unwrap_or_default();
+
+    format!("{count} by {}{target}{last}", writer.role)
+}
+
+/// A count with its noun, such as "2 writes".
+fn writes(count: u64) -> String {
+    plural(usize::try_from(count).unwrap_or(usize::MAX), "write")
 }
 
 /// The history of the writes that the lock's guards have refused.
@@ -498,15 +575,12 @@ fn refused_writes(details: &LockDetails, now: Timestamp) -> String {
     let history = refusals::history(
         recorded.map(|(name, additions)| (name.as_str(), &additions.status.refusals[..])),
     );
-    let row = |entry: refusals::HistoryEntry<'_>| {
-        let last = entry
-            .group
-            .last_at
-            .as_ref()
-            .map_or_else(|| "-".into(), |at| format!("{} ago", age(at.0, now)));
-        vec![last, entry.boundary.to_owned(), printable(&entry.text)]
-    };
-    let rows: Vec<_> = history.into_iter().map(row).collect();
+
+    let rows: Vec<_> = history
+        .iter()
+        .map(|entry| refusal_row(entry, now))
+        .collect();
+
     if rows.is_empty() {
         return String::new();
     }
@@ -514,6 +588,16 @@ fn refused_writes(details: &LockDetails, now: Timestamp) -> String {
         "\nRefused writes:\n{}\n",
         indent(&table::render(&["LAST", "BOUNDARY", "WRITES"], &rows))
     )
+}
+
+/// The cells of one group of refused writes.
+fn refusal_row(entry: &refusals::HistoryEntry<'_>, now: Timestamp) -> Vec<String> {
+    let last = entry
+        .group
+        .last_at
+        .as_ref()
+        .map_or_else(|| "-".into(), |at| format!("{} ago", age(at.0, now)));
+    vec![last, entry.boundary.to_owned(), printable(&entry.text)]
 }
 
 pub(super) fn lock_conditions(details: &LockDetails, now: Timestamp) -> String {
@@ -534,6 +618,7 @@ pub(super) fn boundary_conditions(details: &LockDetails, name: &str, now: Timest
     let mut status = boundary
         .and_then(|boundary| boundary.status.clone())
         .unwrap_or_default();
+
     if let Some(reason) = current_status(details, now)
         .1
         .get(name)
@@ -546,6 +631,7 @@ pub(super) fn boundary_conditions(details: &LockDetails, name: &str, now: Timest
         )
         .boundary(&mut status);
     }
+
     let title = format!("Conditions of write boundary {name}");
     conditions(
         &title,
@@ -562,20 +648,25 @@ fn conditions(
     now: Timestamp,
 ) -> String {
     let mut text = format!("\n{title}:\n");
-    for c in conditions {
-        let has_transition_time = c.last_transition_time.0 != Timestamp::UNIX_EPOCH;
+    for condition in conditions {
+        let has_transition_time = condition.last_transition_time.0 != Timestamp::UNIX_EPOCH;
         let since = if has_transition_time {
-            format!("{} for {}", c.status, age(c.last_transition_time.0, now))
+            format!(
+                "{} for {}",
+                condition.status,
+                age(condition.last_transition_time.0, now)
+            )
         } else {
-            c.status.clone()
+            condition.status.clone()
         };
+
         let _ = writeln!(
             text,
             "  {:<20}{since:<18}{}",
-            printable(&c.type_),
-            printable(&c.reason)
+            printable(&condition.type_),
+            printable(&condition.reason)
         );
-        let _ = writeln!(text, "      {}", printed.deduplicate(&c.message));
+        let _ = writeln!(text, "      {}", printed.deduplicate(&condition.message));
     }
     text
 }
@@ -587,24 +678,32 @@ fn events(events: &[Event], printed: &mut PrintedMessages, now: Timestamp) -> St
     if events.is_empty() {
         return String::new();
     }
+
     let mut text = String::from("\nEvents:\n");
     let events = &events[events.len().saturating_sub(MAX_EVENTS)..];
-    let reason = |e: &Event| printable(e.reason.as_deref().unwrap_or_default());
+    let reason = |event: &Event| printable(event.reason.as_deref().unwrap_or_default());
     let width = events
         .iter()
-        .map(|e| reason(e).chars().count())
+        .map(|event| reason(event).chars().count())
         .max()
         .unwrap_or_default()
         .max(16);
-    for e in events {
-        let when = e
+
+    for event in events {
+        let when = event
             .event_time
             .as_ref()
             .map_or_else(|| "?".into(), |t| format!("{} ago", age(t.0, now)));
-        let (change, details) = recorded::change_and_cause(e.note.as_deref().unwrap_or_default());
-        // The change is always printed, because "(as above)" could mean another one.
-        let (change, details) = (printable(change), printed.deduplicate(details));
-        let _ = writeln!(text, "  {when:<9}{:<width$}  {change}{details}", reason(e));
+        let (change, details) =
+            recorded::change_and_cause(event.note.as_deref().unwrap_or_default());
+        // The change is always printed, because "(as above)" could be read as a different change.
+        let change = printable(change);
+        let details = printed.deduplicate(details);
+        let _ = writeln!(
+            text,
+            "  {when:<9}{:<width$}  {change}{details}",
+            reason(event)
+        );
     }
     text
 }

@@ -33,7 +33,7 @@ pub(super) const COLUMNS: [&str; 14] = [
 ];
 pub(super) const DEFAULT_COLUMNS: usize = 9;
 
-/// A value in the table. A time is kept as such, so that its growing age does not count as a change.
+/// A value in the table. A time is stored as a timestamp, so that its growing age does not count as a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Cell {
     Empty,
@@ -66,7 +66,7 @@ pub(super) struct Row {
     pub(super) name: String,
     /// The values of [`COLUMNS`]. Missing ones are empty.
     pub(super) cells: Vec<Cell>,
-    /// The FencedLock, without the claims of its status that no longer hold.
+    /// The FencedLock, without the statements in its status that are no longer true.
     pub(super) object: Value,
 }
 
@@ -78,6 +78,7 @@ impl Row {
         if status.verdict < Some(Verdict::RiskAccepted) {
             lock.additions.status.valid_until = None;
         }
+
         let owner = status.owner.as_ref();
         let grant = render::ended_grant(details, &status).map(|(state, _)| state.to_owned());
         let problems = bounded(problems::list(details, &status), LOCK_BOUNDS);
@@ -87,6 +88,7 @@ impl Row {
             .or(outage.as_ref())
             .map(|first| (&first.reason, &first.message))
             .unzip();
+
         let cells = vec![
             Cell::Text(format!("{:?}", lock.spec.class)),
             Cell::text(status.verdict.map(|verdict| format!("{verdict:?}"))),
@@ -109,6 +111,7 @@ impl Row {
             ),
             Cell::text(message),
         ];
+
         lock.object.metadata.managed_fields = None;
         lock.object.status = Some(status);
         lock.additions.status.problems = problems;
@@ -130,6 +133,7 @@ impl Row {
             _ => Cell::Empty,
         };
         let cells = COLUMNS.map(cell).to_vec();
+
         object.metadata.managed_fields = None;
         object.data["status"] = json!({"verdict": Verdict::Invalid, "reason": reason::MALFORMED});
         Self {

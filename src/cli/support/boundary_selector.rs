@@ -30,6 +30,7 @@ impl BoundarySelector {
         let path = &self.path;
         let mut matches = boundaries::load(path, self.boundary.as_deref(), &self.namespace)?;
         matches.retain(|(_, _, spec, _)| filter(spec));
+
         if matches.len() > 1 {
             let names: Vec<_> = matches.iter().map(|(_, name, ..)| name.as_str()).collect();
             return Err(Failure::Other(format!(
@@ -37,6 +38,7 @@ impl BoundarySelector {
                 names.join(", ")
             )));
         }
+
         matches.pop().ok_or_else(|| {
             Failure::Other(format!("{path}: there is no WriteBoundary {description}"))
         })

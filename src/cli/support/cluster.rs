@@ -69,10 +69,12 @@ pub(crate) async fn connect_with_timeout(
             )
         })
     })?;
+
     cluster.config.read_timeout = read_timeout;
     let client = cluster.client(Timeouts::COMMAND).map_err(|error| {
         Failure::Other(format!("cannot create a client for the cluster: {error}"))
     })?;
+
     Ok((
         client,
         namespace

@@ -10,16 +10,15 @@ pub(crate) fn render(report: &FencingReport, heading: &str, writer: &str) -> Str
     if report.boundaries.is_empty() {
         return "\nno write boundary is registered, so no write is refused\n".into();
     }
+
     let rows: Vec<_> = report.boundaries.iter().map(row).collect();
     let table = table::render(&["BOUNDARY", "TYPE", "FENCE", heading], &rows);
-    let note = |boundary: &BoundaryOutcome| {
-        let problem = printable(boundary.state.problem()?);
-        Some(format!(
-            "Writes of {writer} at {:?} may take effect: {problem}\n",
-            boundary.name
-        ))
-    };
-    let notes: String = report.boundaries.iter().filter_map(note).collect();
+
+    let notes: String = report
+        .boundaries
+        .iter()
+        .filter_map(|boundary| note(boundary, writer))
+        .collect();
     if notes.is_empty() {
         format!("\n{table}\n")
     } else {
@@ -35,6 +34,15 @@ pub(crate) fn drain_notice(boundaries: &[String]) -> String {
         )
     };
     boundaries.iter().map(notice).collect::<Vec<_>>().concat()
+}
+
+/// A warning that the boundary may accept writes of `writer`. `None` if it has no problem.
+fn note(boundary: &BoundaryOutcome, writer: &str) -> Option<String> {
+    let problem = printable(boundary.state.problem()?);
+    Some(format!(
+        "Writes of {writer} at {:?} may take effect: {problem}\n",
+        boundary.name
+    ))
 }
 
 fn row(boundary: &BoundaryOutcome) -> Vec<String> {

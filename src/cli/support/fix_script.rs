@@ -18,7 +18,8 @@ use serde_json::{Value, json};
 
 use super::spec_patch::{self, yaml};
 
-/// A fix that fails ends the script, because the next may depend on it. An interactive shell would exit too.
+/// Makes a failed fix end the script, because the next may depend on it. It spares an interactive shell, which
+/// `set -e` would close.
 const STOP_AT_ERRORS: &str = "case $- in *i*) ;; *) set -e ;; esac";
 
 const REDIS_NOTE: &str = "# The administrator needs +echo. If only ACL SAVE fails, the change lasts until the next restart: \
@@ -52,7 +53,8 @@ impl<'a> Review<'a> {
         }
     }
 
-    /// A caution concerns the statements, if there are any. The change of the spec is then their alternative.
+    /// The review for a fix's change of the spec. If the fix has a caution and statements, the caution is about the
+    /// statements, and the change of the spec is an alternative that accepts the risk.
     fn of_spec(fix: &'a Fix) -> Self {
         if fix.caution.is_some() && fix.sql.is_some() {
             Self::Risk
@@ -61,7 +63,8 @@ impl<'a> Review<'a> {
         }
     }
 
-    /// While an object has a guessed name, none of its fixes is plainly safe.
+    /// Adds a caution if a fix of the same object guesses the correction of a mistyped name, because the other fixes
+    /// assume that guess.
     fn given_guesses(self, of_object: &[Entry<'_>]) -> Self {
         let has_guess = of_object.iter().any(|entry| typos::is_guess(entry.problem));
         if self == Self::None && has_guess {
@@ -71,6 +74,7 @@ impl<'a> Review<'a> {
         }
     }
 
+    /// Shell text that keeps the command after it from running until the user removes it.
     const fn prefix(self) -> &'static str {
         match self {
             Self::None => "",
@@ -124,6 +128,7 @@ pub(crate) fn render(
     if problems.is_empty() {
         return format!("# Lock {} has nothing to fix.\n", printable(lock));
     }
+
     let numbered = || (1..).zip(problems);
     let entries: Vec<_> = numbered()
         .filter_map(|(number, problem)| {
@@ -134,20 +139,15 @@ pub(crate) fn render(
             })
         })
         .collect();
-    let mut header = vec![format!(
-        "# Fixes for lock {lock}. Nothing was applied. Review them, and run them in a shell."
-    )];
-    if entries.iter().any(|entry| entry.fix.accepts_risk) {
-        header.push("# A fix that begins with echo is skipped. If you agree with it, remove the echo, and replace every TODO.".to_owned());
-    }
-    header.extend((!entries.is_empty()).then(|| STOP_AT_ERRORS.to_owned()));
-    let mut paragraphs = vec![header, commands(&entries)];
+
+    let mut paragraphs = vec![header(lock, &entries), commands(&entries)];
     let by_object = group(&entries, |entry| Some(entry.problem.boundary.clone()));
     paragraphs.extend(
         by_object
             .iter()
             .map(|(name, entries)| statements(name.as_deref(), declarations.get(name), entries)),
     );
+
     let patches = by_object
         .iter()
         .flat_map(|(name, entries)| patches(declarations.get(name), entries, now));
@@ -156,6 +156,7 @@ pub(crate) fn render(
         patches.collect(),
     ));
     paragraphs.push(helm_values(&entries));
+
     let manual = numbered().filter(|(_, problem)| problem.fix.is_none());
     let manual = manual
         .map(|(number, problem): (usize, _)| format!("# {number}. {}", title(problem)))
@@ -164,6 +165,7 @@ pub(crate) fn render(
         "# These have no fix to paste, or not yet. Run the command without --fixes.",
         manual,
     ));
+
     paragraphs.retain(|lines| !lines.is_empty());
     let lines = |lines: &Vec<String>| {
         lines
@@ -172,6 +174,18 @@ pub(crate) fn render(
             .collect::<String>()
     };
     paragraphs.iter().map(lines).collect::<Vec<_>>().join("\n")
+}
+
+/// The opening comments of the script, and the line that makes it stop at an error.
+fn header(lock: &str, entries: &[Entry<'_>]) -> Vec<String> {
+    let mut header = vec![format!(
+        "# Fixes for lock {lock}. Nothing was applied. Review them, and run them in a shell."
+    )];
+    if entries.iter().any(|entry| entry.fix.accepts_risk) {
+        header.push("# A fix that begins with echo is skipped. If you agree with it, remove the echo, and replace every TODO.".to_owned());
+    }
+    header.extend((!entries.is_empty()).then(|| STOP_AT_ERRORS.to_owned()));
+    header
 }
 
 /// Groups the entries that have a key.
@@ -188,6 +202,7 @@ fn group<'a, K: Ord>(
     groups
 }
 
+/// Puts a heading before the lines, unless there are none.
 fn titled(heading: &str, mut lines: Vec<String>) -> Vec<String> {
     if !lines.is_empty() {
         lines.insert(0, heading.to_owned());
@@ -207,9 +222,11 @@ fn here_document(command: &str, lines: Vec<String>) -> Vec<String> {
 fn commands(entries: &[Entry<'_>]) -> Vec<String> {
     let mut lines = Vec::new();
     for entry in entries {
-        let (Some(commands), review) = (&entry.fix.command, Review::of(entry.fix)) else {
+        let Some(commands) = &entry.fix.command else {
             continue;
         };
+
+        let review = Review::of(entry.fix);
         lines.extend(review.comments(&[*entry]));
         for line in commands
             .lines()
@@ -220,6 +237,7 @@ fn commands(entries: &[Entry<'_>]) -> Vec<String> {
             }
         }
     }
+
     titled("# Commands, for the cluster of this lock", lines)
 }
 
@@ -231,23 +249,9 @@ fn statements(
 ) -> Vec<String> {
     let name = name.unwrap_or_default();
     let type_ = declaration.and_then(|declaration| declaration.object["spec"]["type"].as_str());
-    let (example, flags) = match type_ {
-        Some("Postgres") => (
-            ", such as psql URL",
-            " -v ON_ERROR_STOP=1 --single-transaction -f -",
-        ),
-        Some("MySQL") => (", such as mysql -h HOST -u USER -p", ""),
-        // Only in this mode does redis-cli exit with an error if a command from its input fails.
-        Some("Redis") => (", such as redis-cli -u URL", " --pipe"),
-        _ => ("", ""),
-    };
-    let variable = name
-        .replace(|c: char| !c.is_ascii_alphanumeric(), "_")
-        .to_ascii_uppercase();
-    let client = format!(
-        "${{CLIENT_FOR_{variable}:?set it to the command of an administrator{example}}}{flags}"
-    );
-    // Each statement that needs a check can be chosen by itself.
+    let client = client_command(name, type_);
+
+    // The safe statements share one group. Each fix that accepts a risk gets its own, so it can be enabled alone.
     let key = |entry: &Entry<'_>| {
         entry.fix.sql.as_ref().map(|_| {
             if entry.fix.accepts_risk {
@@ -257,12 +261,15 @@ fn statements(
             }
         })
     };
+
     let mut lines = Vec::new();
     if type_ == Some("Redis") && entries.iter().any(|entry| entry.fix.sql.is_some()) {
         lines.push(REDIS_NOTE.to_owned());
     }
+
     for chosen in group(entries, key).values() {
         let review = Review::of(chosen[0].fix).given_guesses(entries);
+
         let mut body: Vec<String> = Vec::new();
         for line in chosen
             .iter()
@@ -274,17 +281,38 @@ fn statements(
                 body.push(line.to_owned());
             }
         }
+
         lines.extend(review.comments(chosen));
         lines.extend(here_document(&format!("{}{client}", review.prefix()), body));
     }
+
     titled(
         &format!("# Statements, for an administrator of the store of write boundary {name}"),
         lines,
     )
 }
 
+/// Shell text that runs the client for the store of boundary `name`, and fails if its variable is not set.
+fn client_command(name: &str, type_: Option<&str>) -> String {
+    let (example, flags) = match type_ {
+        Some("Postgres") => (
+            ", such as psql URL",
+            " -v ON_ERROR_STOP=1 --single-transaction -f -",
+        ),
+        Some("MySQL") => (", such as mysql -h HOST -u USER -p", ""),
+        // Only in this mode does redis-cli exit with an error if a command from its input fails.
+        Some("Redis") => (", such as redis-cli -u URL", " --pipe"),
+        _ => ("", ""),
+    };
+
+    let variable = name
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+        .to_ascii_uppercase();
+    format!("${{CLIENT_FOR_{variable}:?set it to the command of an administrator{example}}}{flags}")
+}
+
 /// One patch with an object's safe changes, and one for each field whose change needs a decision. A merge patch
-/// replaces a list, so those build on the first.
+/// replaces a whole list, so the later patches include the entries that the first has added.
 fn patches(
     declaration: Option<&Declaration>,
     entries: &[Entry<'_>],
@@ -302,10 +330,12 @@ fn patches(
         let recreates = field.first().is_some_and(|name| name == "lockRef");
         Some((review != Review::None && !recreates, review, field))
     });
+
     let mut lines = Vec::new();
     let mut object = declaration
         .map(|declaration| declaration.object.clone())
         .unwrap_or_default();
+
     for ((_, own_review, _), chosen) in groups {
         let review = own_review.given_guesses(entries);
         lines.extend(review.comments(&chosen));
@@ -313,7 +343,8 @@ fn patches(
             lines.push("# This patch needs permission to list WriteBoundaries.".to_owned());
             continue;
         };
-        let changed = spec_patch::changed(
+
+        let changed = spec_patch::with_fixes(
             &object,
             &chosen.iter().map(|entry| entry.fix).collect::<Vec<_>>(),
             now,
@@ -324,6 +355,7 @@ fn patches(
             &object,
             &changed,
         ));
+
         if own_review == Review::None {
             object = changed;
         }
@@ -331,13 +363,18 @@ fn patches(
     lines
 }
 
+/// The command that turns `object` into `changed`. For a manifest at `place`, it only prints the fields to set.
 fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> Vec<String> {
     let Some(patch) = difference(object, changed) else {
         return Vec::new();
     };
+
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (kind, metadata) = (text(&object["kind"]), &object["metadata"]);
-    let (name, namespace) = (text(&metadata["name"]), text(&metadata["namespace"]));
+    let kind = text(&object["kind"]);
+    let metadata = &object["metadata"];
+    let name = text(&metadata["name"]);
+    let namespace = text(&metadata["namespace"]);
+
     if let Some(place) = place {
         let heading = format!("# Set these fields of {kind} {name} in {place}");
         return here_document(
@@ -345,8 +382,9 @@ fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> 
             [vec![heading], yaml(&patch, "")].concat(),
         );
     }
+
     if patch["spec"].get("lockRef").is_some() {
-        // The field is immutable.
+        // The field is immutable, so the object has to be recreated.
         let mut kept = json!({"name": name, "namespace": namespace});
         for field in ["labels", "annotations", "ownerReferences"]
             .into_iter()
@@ -360,6 +398,7 @@ fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> 
             yaml(&whole, ""),
         );
     }
+
     let command = format!(
         "{prefix}kubectl patch {} {} -n {} --type=merge --patch {}",
         shell_quoted(&kind.to_lowercase()),
@@ -386,12 +425,14 @@ fn helm_values(entries: &[Entry<'_>]) -> Vec<String> {
         {
             extend(&mut values, &addition);
         }
+
         lines.extend(review.comments(&entries));
         lines.extend(here_document(
             &format!("{}cat", review.prefix()),
             yaml(&values, ""),
         ));
     }
+
     titled(
         "# Helm values. Add them to those of the fencedlock release, keep its present entries, and upgrade it.",
         lines,

@@ -28,16 +28,19 @@ pub(crate) async fn read(client: &Client) -> Result<Vec<Heartbeat>, String> {
                 apiserver::error_message(&error)
             )
         })?;
-    let heartbeat = |dated: &DatedLease| {
-        let annotations = dated.lease.annotations();
-        Some(Heartbeat {
-            home: dated.lease.namespace()?,
-            namespaces: namespace_list(annotations.get(NAMESPACES_ANNOTATION)?),
-            version: annotations.get(VERSION_ANNOTATION).cloned(),
-            expired_at: dated.expired_at(),
-        })
-    };
+
     Ok(leases.iter().filter_map(heartbeat).collect())
+}
+
+/// The heartbeat in an operator's Lease. `None` if the Lease does not record the served namespaces.
+fn heartbeat(dated: &DatedLease) -> Option<Heartbeat> {
+    let annotations = dated.lease.annotations();
+    Some(Heartbeat {
+        home: dated.lease.namespace()?,
+        namespaces: namespace_list(annotations.get(NAMESPACES_ANNOTATION)?),
+        version: annotations.get(VERSION_ANNOTATION).cloned(),
+        expired_at: dated.expired_at(),
+    })
 }
 
 /// Parses namespaces that are separated by commas, and sorts them.

@@ -18,7 +18,7 @@ const ACCEPTANCE: &str = "riskAcceptance";
 const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(90 * 24);
 
 /// The object with these fixes applied.
-pub(crate) fn changed(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
+pub(crate) fn with_fixes(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
     let mut changed = object.clone();
     let accepts_limit = fixes.iter().any(|fix| field(fix) == [ACCEPTANCE]);
     let boundary = Extended::<WriteBoundary>::deserialize(object).ok();
@@ -27,7 +27,7 @@ pub(crate) fn changed(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
         return changed;
     };
 
-    // An earlier operator records only the limits.
+    // The fix of an older operator lists only the limits, and lacks the other fields of an acceptance.
     let refuses_by = boundary.additions.spec.external.refuses_by;
     let fixes: Vec<_> = fixes
         .iter()
@@ -51,6 +51,7 @@ pub(crate) fn field(fix: &Fix) -> Vec<String> {
             .map(str::to_owned)
             .collect();
     }
+
     parse(&fix.spec)
         .as_ref()
         .map(first_path)
@@ -76,6 +77,7 @@ fn complete_acceptance(acceptance: &mut Value, spec: &WriteBoundarySpec, now: Ti
             shorten(&present.reason, 900)
         ));
     }
+
     if present
         .is_none_or(|present| expiry_state(present, now, WARNING_PERIOD).0 != ExpiryState::Lasts)
     {

@@ -17,6 +17,7 @@ pub(super) fn open(url: &str) {
     } else {
         "xdg-open"
     };
+
     if cfg!(target_os = "macos") || ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(is_set) {
         let mut command = Command::new(opener);
         // A separate process group keeps Ctrl-C from reaching the browser.

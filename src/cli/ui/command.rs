@@ -53,8 +53,10 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         Some(READ_TIMEOUT),
     )
     .await?;
+
     let cache = Arc::new(ClusterCache::load(reader, &audit::spinner()).await?);
     audit::print_notes(&cache.notes())?;
+
     let authenticator = Authenticator::new(listener.local_addr()?.port())
         .map_err(|message| Failure::Other(message.into()))?;
     let url = authenticator.login_url();
@@ -62,12 +64,15 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         io::stdout(),
         "Serving the UI at {url}\nPress Ctrl-C to stop."
     )?;
+
     if !args.no_browser {
         browser::open(&url);
     }
+
     let server = UiServer::new(authenticator, Arc::clone(&cache), report_login);
     // Compute the first page while the browser opens, before the watches' initial lists compete for the CPU.
     server.prepare().await;
+
     tokio::select! {
         result = server.serve(listener) => result?,
         () = cache.keep_updated() => {}
