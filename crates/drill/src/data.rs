@@ -131,10 +131,8 @@ fn compare(before: &[u8], after: &[u8]) -> DataResult {
         "the output of --state has changed since the first copy resumed"
     };
 
-    let (before, after) = (
-        String::from_utf8_lossy(before),
-        String::from_utf8_lossy(after),
-    );
+    let before = String::from_utf8_lossy(before);
+    let after = String::from_utf8_lossy(after);
     let mut lines = lines_only_in(&before, &after, '-');
     lines.extend(lines_only_in(&after, &before, '+'));
     if !held && lines.is_empty() {

@@ -33,13 +33,16 @@ pub(crate) struct Process {
 impl Process {
     pub(crate) fn start(command: &WorkerCommand) -> io::Result<Self> {
         // Unlike pipes, files never block the process, and its children may keep them open.
-        let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
-        let streams = (stdout.try_clone()?, stderr.try_clone()?);
+        let stdout = tempfile::tempfile()?;
+        let stderr = tempfile::tempfile()?;
+
+        let child_stdout = stdout.try_clone()?;
+        let child_stderr = stderr.try_clone()?;
         let child = child_process::start(command, true, |child| {
             child
                 .stdin(Stdio::null())
-                .stdout(streams.0)
-                .stderr(streams.1);
+                .stdout(child_stdout)
+                .stderr(child_stderr);
         })?;
 
         Ok(Self {

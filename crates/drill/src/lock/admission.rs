@@ -52,7 +52,8 @@ pub(super) fn reason_not_to_start(
             boundary.name
         ));
     }
-    // Damage to the data is what the user has asked to look for.
+
+    // With a data test, the user has accepted that the copies may damage the data.
     if checks_data {
         return None;
     }

@@ -46,7 +46,7 @@ impl<'a> Lease<'a> {
         })
     }
 
-    /// The time to wait for an epoch. The previous holder's Lease may have to expire first.
+    /// The time to wait for an epoch. The previous owner's Lease may have to expire first.
     fn grant_timeout(&self) -> Duration {
         self.handle.timeout.get() + self.duration
     }
@@ -105,7 +105,7 @@ impl Owner {
 pub(super) struct LeaseGrants<'a> {
     lease: Lease<'a>,
     owner: Option<Owner>,
-    /// The suspended copy may still read the files that its credentials own.
+    /// The credentials of the previous copy. They are kept, because the suspended copy may still read their files.
     former_credentials: Option<WorkerEnvironment>,
 }
 

@@ -68,7 +68,7 @@ struct BeforeResumption {
 }
 
 impl RealDrill<'_> {
-    /// Runs the takeover. If it completes, `examined` becomes the final examination.
+    /// Runs the takeover. If it completes, `examined` is replaced with the results of the final proofs.
     pub(super) async fn run(
         &self,
         examined: &mut Vec<ExaminedBoundary>,
@@ -150,7 +150,9 @@ impl RealDrill<'_> {
             second,
             result,
         } = state;
-        let (setup, suspended_at) = (&self.stall.setup, Instant::now());
+
+        let setup = &self.stall.setup;
+        let suspended_at = Instant::now();
         match &first.owner {
             Some(owner) => owner.candidate.stall(),
             // The drill cannot observe an external lock, and the second copy may skip its work if it is held.
@@ -179,8 +181,8 @@ impl RealDrill<'_> {
             ));
         }
 
-        // Its writes would be mistaken for the first copy's: they change the data, and are refused if the first
-        // copy acquires an external lock again.
+        // Stop the second copy if its writes could be mistaken for the first copy's: they change the tested data, and
+        // they are refused if the first copy acquires an external lock again.
         if second.owner.is_none() || self.stall.data_test.is_some() {
             worker.end = second.stop_process().await;
         }
@@ -305,6 +307,7 @@ impl DrillState {
                 worker.end = end;
             }
         }
+
         self.result
     }
 }
@@ -355,6 +358,7 @@ impl WorkerProcess {
     }
 }
 
+/// Runs a step, and fails if a signal arrives first.
 async fn interruptible<T>(
     signals: &mut Signals,
     step: impl Future<Output = Result<T, String>>,
@@ -365,6 +369,7 @@ async fn interruptible<T>(
     }
 }
 
+/// The message of a failed shell command, with the last line of its output.
 fn explain(
     Inconclusive {
         message, output, ..
@@ -380,6 +385,7 @@ fn millis_since(start: Instant) -> u64 {
     u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
+/// Fails if a guard refused a write before the first copy was resumed, when each copy wrote only as the owner.
 fn check_no_refusals(
     before: &[ExaminedBoundary],
     after: &[ExaminedBoundary],
@@ -395,29 +401,33 @@ fn check_no_refusals(
     Ok(())
 }
 
-/// Counts the writes that each boundary refused between two examinations. The count is `None` unless both
+/// Counts the writes that each boundary refused between two proofs. The count is `None` unless both
 /// reported one.
 fn refusals_between(before: &[ExaminedBoundary], after: &[ExaminedBoundary]) -> Vec<RealRefusals> {
-    let difference = |later: &ExaminedBoundary| {
-        let ExaminationResult::Made(drill) = &later.answer else {
-            return None;
-        };
-        let earlier = match &before
-            .iter()
-            .find(|earlier| earlier.name == later.name)?
-            .answer
-        {
-            ExaminationResult::Made(drill) => drill.refused,
-            ExaminationResult::None(_) => None,
-        };
-        let refused = drill
-            .refused
-            .zip(earlier)
-            .map(|(total, earlier)| total.saturating_sub(earlier));
-        Some(RealRefusals {
-            boundary: later.name.clone(),
-            refused,
-        })
+    after
+        .iter()
+        .filter_map(|later| refusals_since(before, later))
+        .collect()
+}
+
+/// The writes that one boundary refused since `before`. `None` if `later` has no result, or `before` lacks the boundary.
+fn refusals_since(before: &[ExaminedBoundary], later: &ExaminedBoundary) -> Option<RealRefusals> {
+    let ExaminationResult::Made(drill) = &later.answer else {
+        return None;
     };
-    after.iter().filter_map(difference).collect()
+
+    let earlier = before.iter().find(|earlier| earlier.name == later.name)?;
+    let earlier_total = match &earlier.answer {
+        ExaminationResult::Made(drill) => drill.refused,
+        ExaminationResult::None(_) => None,
+    };
+
+    let refused = drill
+        .refused
+        .zip(earlier_total)
+        .map(|(total, earlier)| total.saturating_sub(earlier));
+    Some(RealRefusals {
+        boundary: later.name.clone(),
+        refused,
+    })
 }

@@ -36,6 +36,7 @@ impl LockReport {
                     .into(),
             });
         }
+
         Self {
             drill,
             data: None,

@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{DrillProbe, ProbeOutcome},
     util::text::{format_micros, printable, shorten},
 };
-use fencedlock_rules::drill::{Conduct, Rehearsed, Workers};
+use fencedlock_rules::drill::{Conduct, Lock, Rehearsed, Workers};
 
 use super::report::LockReport;
 use crate::stall::text as stall_text;
@@ -22,10 +22,45 @@ pub fn render(complete: &LockReport) -> String {
         lock.name,
         report.at.0.strftime("%Y-%m-%dT%H:%M:%SZ")
     );
+
+    text.push_str(&overview(lock));
+    if let Some(problem) = &lock.open {
+        let _ = writeln!(text, "\nProblem with the lock: {}", printable(problem));
+    }
+
+    text.push_str(&boundary_table(&report.boundaries));
+    for boundary in &report.boundaries {
+        text.push_str(&boundary_details(boundary));
+        if let Some(claim) = report.last_claim(&boundary.name) {
+            let _ = writeln!(text, "\nLast claim at {:?}: {claim}", boundary.name);
+        }
+    }
+
+    if let Some(workers) = &report.workers {
+        text.push_str(&workers_section(workers));
+    }
+    if let Some(data) = &complete.data {
+        let result = if data.held { "The data held" } else { "FAILED" };
+        let _ = writeln!(text, "\n{result}: {}", data.summary);
+        text.push_str(&stall_text::section("The data:", &data.output));
+    }
+    if let Some(stalls) = &complete.stalls {
+        text.push_str(&stall_text::details(stalls));
+    }
+
+    text.push_str(&stall_text::untested(&report.untested));
+    let _ = writeln!(text, "\n{}", conclusion(complete));
+    text
+}
+
+/// The labelled lines that describe the lock itself.
+fn overview(lock: &Lock) -> String {
+    let mut text = String::new();
     let mut line = |label: &str, value: &str| {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "{label:<10}{}", printable(value));
     };
+
     line("Class:", &format!("{:?}", lock.class));
     line(
         "Verdict:",
@@ -50,30 +85,7 @@ pub fn render(complete: &LockReport) -> String {
             |owner| format!("{:?}", shorten(owner, 80)),
         ),
     );
-    if let Some(problem) = &lock.open {
-        let _ = writeln!(text, "\nProblem with the lock: {}", printable(problem));
-    }
-    text.push_str(&boundary_table(&report.boundaries));
-    for boundary in &report.boundaries {
-        text.push_str(&boundary_details(boundary));
-        if let Some(claim) = report.last_claim(&boundary.name) {
-            let _ = writeln!(text, "\nLast claim at {:?}: {claim}", boundary.name);
-        }
-    }
-    if let Some(workers) = &report.workers {
-        text.push_str(&workers_section(workers));
-    }
-    if let Some(data) = &complete.data {
-        let result = if data.held { "The data held" } else { "FAILED" };
-        let _ = writeln!(text, "\n{result}: {}", data.summary);
-        text.push_str(&stall_text::section("The data:", &data.output));
-    }
-    if let Some(stalls) = &complete.stalls {
-        text.push_str(&stall_text::details(stalls));
-    }
 
-    text.push_str(&stall_text::untested(&report.untested));
-    let _ = writeln!(text, "\n{}", conclusion(complete));
     text
 }
 
@@ -82,27 +94,8 @@ fn boundary_table(results: &[Rehearsed]) -> String {
         return "\nNo write boundary refers to this lock, so nothing can refuse a former owner.\n"
             .into();
     }
-    let row = |boundary: &Rehearsed| {
-        let drill = boundary.drill.as_ref();
-        vec![
-            boundary.name.clone(),
-            boundary
-                .type_
-                .map_or_else(|| "-".to_owned(), |type_| type_.to_string()),
-            boundary.result(),
-            drill.map_or_else(
-                || "-".to_owned(),
-                |drill| format_micros(drill.took_microseconds),
-            ),
-            drill
-                .and_then(|drill| drill.activation_microseconds)
-                .map_or_else(|| "-".to_owned(), format_micros),
-            boundary
-                .verdict
-                .map_or_else(|| "Missing".to_owned(), |verdict| format!("{verdict:?}")),
-        ]
-    };
-    let rows: Vec<_> = results.iter().map(row).collect();
+
+    let rows: Vec<_> = results.iter().map(boundary_row).collect();
     format!(
         "\n{}\n",
         table::render(
@@ -119,6 +112,29 @@ fn boundary_table(results: &[Rehearsed]) -> String {
     )
 }
 
+/// The cells of one boundary in the table.
+fn boundary_row(boundary: &Rehearsed) -> Vec<String> {
+    let drill = boundary.drill.as_ref();
+    vec![
+        boundary.name.clone(),
+        boundary
+            .type_
+            .map_or_else(|| "-".to_owned(), |type_| type_.to_string()),
+        boundary.result(),
+        drill.map_or_else(
+            || "-".to_owned(),
+            |drill| format_micros(drill.took_microseconds),
+        ),
+        drill
+            .and_then(|drill| drill.activation_microseconds)
+            .map_or_else(|| "-".to_owned(), format_micros),
+        boundary
+            .verdict
+            .map_or_else(|| "Missing".to_owned(), |verdict| format!("{verdict:?}")),
+    ]
+}
+
+/// A boundary's probes, its failure and its unresolved problem, as far as it has them.
 fn boundary_details(boundary: &Rehearsed) -> String {
     let mut text = String::new();
     if let Some(drill) = boundary
@@ -144,6 +160,7 @@ fn boundary_details(boundary: &Rehearsed) -> String {
             );
         }
     }
+
     if boundary.conduct == Conduct::Failed {
         let _ = writeln!(
             text,
@@ -163,24 +180,25 @@ fn boundary_details(boundary: &Rehearsed) -> String {
     text
 }
 
-fn probe_row(probe_row: &DrillProbe) -> Vec<String> {
-    let outcome = match probe_row.outcome {
+fn probe_row(probe: &DrillProbe) -> Vec<String> {
+    let outcome = match probe.outcome {
         ProbeOutcome::NotApplicable => "-".to_owned(),
         outcome => format!("{outcome:?}"),
     };
-    let text = probe_row
+    let text = probe
         .detail
         .as_ref()
-        .or(probe_row.words.as_ref())
+        .or(probe.words.as_ref())
         .cloned()
         .unwrap_or_default();
+
     vec![
-        probe_row.name.clone(),
+        probe.name.clone(),
         outcome,
-        probe_row
+        probe
             .refused
             .map_or_else(|| "-".to_owned(), |refused| refused.to_string()),
-        probe_row
+        probe
             .took_microseconds
             .map_or_else(|| "-".to_owned(), format_micros),
         text,

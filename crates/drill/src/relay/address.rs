@@ -113,11 +113,13 @@ impl<'a> Address<'a> {
         {
             return Self::parse_url(text, scheme);
         }
+
         if let Some(start) = text.rfind("tcp(").map(|at| at + "tcp(".len()) {
             // The form of Go's MySQL driver.
             let length = text[start..].find(')').ok_or(AddressError::Unknown)?;
             return Self::parse_list(text, start..start + length, Some(3306));
         }
+
         if text.contains('=') {
             return Self::parse_keywords(text);
         }
@@ -151,6 +153,7 @@ impl<'a> Address<'a> {
         if parameters.any(|parameter| overrides.iter().any(|name| parameter.starts_with(name))) {
             return Err(AddressError::Overridden);
         }
+
         Self::parse_list(text, start..end, default_port)
     }
 
@@ -176,6 +179,7 @@ impl<'a> Address<'a> {
         if value_of(text, &["hostaddr"]).is_some() {
             return Err(AddressError::Overridden);
         }
+
         let host = value_of(text, &["host", "server"]).ok_or(AddressError::Unknown)?;
         let Some(port) = value_of(text, &["port"]) else {
             return Self::parse_list(text, host, None);

@@ -185,6 +185,7 @@ async fn forward_requests(
         }
         shared.record(|traffic| traffic.forward(connection, Instant::now()));
     }
+
     drop(server.shutdown().await);
 }
 
@@ -201,6 +202,7 @@ async fn forward_answers(
             break;
         }
     }
+
     shared.record(|traffic| traffic.close(connection, Instant::now()));
     drop(worker.shutdown().await);
 }

@@ -1,28 +1,26 @@
 //! Recognises a message of the calibration in a later run. Pure.
 //!
 //! Its number is not enough. Heartbeats, and writes that arrive together in one run and apart in the next, shift the
-//! numbers, and a drill that counted could skip the one message that does harm.
+//! numbers, and a drill that relied on them could skip the one message that does harm.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// Two hashes of a message and its route, which stay the same from run to run for most messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Marks {
-    /// Of its words, without numbers and identifiers. `None` if it has no words.
+    /// The hash of its words, without numbers and identifiers. `None` if it has no words.
     words: Option<u64>,
-    /// Of its length, which is all that TLS leaves.
+    /// The hash of its length, which is all that is visible under TLS.
     length: u64,
 }
 
 impl Marks {
     pub(super) fn of(route: usize, length: usize, first_bytes: &[u8]) -> Self {
-        let is_word = |token: &&[u8]| {
-            token.len() >= 3
-                && token.iter().all(u8::is_ascii_alphabetic)
-                && !token.iter().all(u8::is_ascii_hexdigit)
-        };
         let tokens = first_bytes.split(|byte| !byte.is_ascii_alphanumeric());
-        let words = tokens.filter(is_word).collect::<Vec<_>>().join(&b' ');
+        let words = tokens
+            .filter(|token| is_word(token))
+            .collect::<Vec<_>>()
+            .join(&b' ');
 
         Self {
             words: (!words.is_empty()).then(|| hash(route, &words)),
@@ -30,10 +28,17 @@ impl Marks {
         }
     }
 
-    /// The more specific one first.
+    /// Both hashes, the more specific one first.
     fn both(self) -> impl Iterator<Item = u64> {
         self.words.into_iter().chain([self.length])
     }
+}
+
+/// Whether a token is likely to be the same in each run: at least three letters that are not a hexadecimal number.
+fn is_word(token: &[u8]) -> bool {
+    token.len() >= 3
+        && token.iter().all(u8::is_ascii_alphabetic)
+        && !token.iter().all(u8::is_ascii_hexdigit)
 }
 
 /// FNV-1a, which is the same in every build.

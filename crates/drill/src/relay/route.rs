@@ -123,6 +123,7 @@ impl Route {
             Some((_, value)) => value.to_string_lossy().into_owned(),
             None => env::var(&self.variable).unwrap_or_default(),
         };
+
         let address = Address::parse(&value).map_err(cannot_rewrite)?;
         command.set(&self.variable, address.through(ports));
         Ok(())

@@ -30,7 +30,8 @@ pub(crate) fn peers_of_group(group: i32) -> Vec<SocketAddr> {
 
 /// Whether two addresses lead to the same server. It may listen on several loopback addresses.
 pub(crate) fn is_same_server(one: SocketAddr, other: SocketAddr) -> bool {
-    let (ip, other_ip) = (one.ip().to_canonical(), other.ip().to_canonical());
+    let ip = one.ip().to_canonical();
+    let other_ip = other.ip().to_canonical();
     one.port() == other.port() && (ip == other_ip || ip.is_loopback() && other_ip.is_loopback())
 }
 

@@ -1,6 +1,7 @@
 //! The record of what one copy of the worker has sent, and of which messages were answered. Pure.
 //!
-//! Without a protocol, a message is what the worker sends on one connection until it gets an answer or pauses.
+//! The relay knows no protocol, so a message is what the worker sends on one connection until it gets an answer or
+//! pauses.
 
 use std::time::{Duration, Instant};
 
@@ -127,6 +128,7 @@ impl Traffic {
         self.settle(connection, now);
     }
 
+    /// Marks all open messages of a connection as answered.
     fn settle(&mut self, connection: usize, now: Instant) {
         for index in self.connections[connection].unanswered.drain(..) {
             self.messages[index].answered_at = Some(now);
@@ -176,16 +178,17 @@ impl Traffic {
     }
 
     pub(crate) fn uses_tls(&self, route: usize) -> bool {
-        // MySQL's clients may send their short request for TLS together with the handshake.
-        let has_handshake = |data: &[u8]| {
-            [0, 36]
-                .iter()
-                .any(|&at| data.get(at..at + 2) == Some(&TLS_HANDSHAKE))
-        };
         self.messages
             .iter()
             .any(|message| message.route == route && has_handshake(&message.preview))
     }
+}
+
+/// Whether a message begins a TLS handshake. MySQL's clients may send their 36-byte request for TLS in front of it.
+fn has_handshake(data: &[u8]) -> bool {
+    [0, 36]
+        .iter()
+        .any(|&at| data.get(at..at + 2) == Some(&TLS_HANDSHAKE))
 }
 
 #[cfg(test)]

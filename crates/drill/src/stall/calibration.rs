@@ -35,7 +35,7 @@ pub(super) struct Calibration {
     pub(super) routes: Vec<usize>,
     pub(super) volume: Volume,
     pub(super) duration: Duration,
-    /// Whether the data test tells finished work from work that is not begun. A check of an invariant does not.
+    /// Whether the data test gives different results before and after a run. A test of an invariant passes both times.
     pub(super) shows_work: bool,
 }
 
@@ -48,6 +48,7 @@ struct Rehearsal {
     peers: BTreeSet<SocketAddr>,
 }
 
+/// Runs the worker several times without a takeover. Fails if the trials could not detect a late write.
 pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inconclusive> {
     let plan = stage.plan;
 
@@ -88,6 +89,7 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
     if shows_work {
         watch_pauses(stage, traffic.messages.len()).await?;
     }
+
     Ok(Calibration {
         messages: traffic.messages.len(),
         landmarks: Landmarks::new(&traffic.marks(), &first.run.traffic.marks()),
@@ -102,6 +104,7 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
     })
 }
 
+/// Runs one copy to its end, and then looks at the data.
 async fn rehearse(stage: &mut Stage<'_>) -> Result<Rehearsal, Inconclusive> {
     let mut copy = stage.start_copy(Aim::NOTHING).await?;
     let began = Instant::now();
@@ -132,6 +135,7 @@ async fn watch_peers(copy: &mut WorkerCopy) -> Result<BTreeSet<SocketAddr>, Inco
     }
 }
 
+/// Checks that an undisturbed run succeeded, used only the relays, and left data that passes `--check`.
 fn check_run(plan: &Plan, rehearsal: &Rehearsal) -> Result<(), Inconclusive> {
     let run = &rehearsal.run;
     if !run.end.is_success() {
@@ -155,6 +159,7 @@ fn check_run(plan: &Plan, rehearsal: &Rehearsal) -> Result<(), Inconclusive> {
     })
 }
 
+/// Says that the worker failed without a stall, and names the likely cause.
 fn explain_failure(plan: &Plan, run: &Run) -> String {
     let failure = format!("the worker {} without a stall", run.end.describe());
     if let Some((route, error)) = &run.traffic.unreachable {
@@ -182,6 +187,7 @@ fn explain_failure(plan: &Plan, run: &Run) -> String {
             "{failure}. Raise --timeout, or pass --work DURATION for a worker that does not exit by itself"
         );
     }
+
     format!("{failure}. Run it alone after --reset, and make it exit with 0")
 }
 
@@ -251,6 +257,7 @@ fn check_repetition_is_visible(
         .reaches(measured.run.traffic.volume);
     let always_writes_the_same =
         repeated.data.equals(&first.data) && measured.data.equals(&first.data);
+
     if repeats_the_work && always_writes_the_same {
         return Err(Inconclusive::new(
             Reason::StateNotUsable,
@@ -338,6 +345,7 @@ async fn watch_pauses(stage: &mut Stage<'_>, messages: usize) -> Result<(), Inco
                 data,
             });
         }
+
         copy.resume();
     }
 

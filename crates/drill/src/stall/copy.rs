@@ -92,6 +92,7 @@ impl WorkerCopy {
             let message = format!("{} cannot be started: {error}", program.display());
             Inconclusive::new(Reason::WorkerFailed, message)
         })?;
+
         Ok(Self {
             process,
             relay,

@@ -24,6 +24,7 @@ pub(super) fn takeover(trial: &Trial, calibration: &Calibration, is_granted: boo
         }
         Second::Blocked(_) | Second::Running | Second::NotStarted => return Takeover::Missing,
     }
+
     let succeeded = trial.second.end.is_success();
     if is_granted && succeeded && trial.second.end != End::Terminated {
         return Takeover::Complete;
@@ -42,8 +43,8 @@ pub(super) fn takeover(trial: &Trial, calibration: &Calibration, is_granted: boo
 
 /// Judges the data at the end of a trial. Returns `None` if the first copy was entitled to change the state.
 pub(super) fn data(trial: &Trial, takeover: Takeover) -> Option<DataResult> {
-    let was_succeeded = matches!(takeover, Takeover::Complete | Takeover::NothingLeft);
-    let before: Option<&Observation> = trial.data_at_resumption.as_ref().filter(|_| was_succeeded);
+    let was_taken_over = matches!(takeover, Takeover::Complete | Takeover::NothingLeft);
+    let before: Option<&Observation> = trial.data_at_resumption.as_ref().filter(|_| was_taken_over);
     trial.data.judge(before)
 }
 
@@ -54,8 +55,9 @@ fn last_failure(points: &Points) -> Option<usize> {
         .map(|point| point.point)
 }
 
-/// The failed points and the point after them, if they are the first points, and the first copy may hold the lock
-/// at that next one.
+/// Returns the failed points and the next tried point, if the failures may all precede the acquisition of the lock.
+/// That requires that all tried points up to the last failure have failed, and that the first copy may own the lock
+/// at the next point.
 pub(super) fn leading_failures(points: &Points) -> Option<(Vec<usize>, PointReport)> {
     let last = last_failure(points)?;
     let is_leading = points
@@ -73,7 +75,8 @@ pub(super) fn leading_failures(points: &Points) -> Option<(Vec<usize>, PointRepo
 
 /// The first point at which the lock may have kept the second copy out.
 ///
-/// A wait may be for a row lock, or for the lock itself. If `--expire` is meant to free that, it is a doubt too.
+/// The second copy may have waited for a row lock, or for the lock itself. `--expire` should have freed the latter,
+/// so with that option a wait also counts.
 pub(super) fn first_doubt(points: &Points, has_expire: bool) -> Option<usize> {
     let is_doubt = |point: &&PointReport| match point.takeover {
         Some(Takeover::Missing) => true,
@@ -92,8 +95,8 @@ pub(super) fn middle_takeover(points: &Points) -> Option<usize> {
     complete.get(complete.len() / 2).map(|point| point.point)
 }
 
-/// The first quarter of a job, its middle, and then each half of the rest. A job begins with its start-up, which
-/// can be most of its messages.
+/// Points at 1/4, 1/2, 3/4, 7/8 and so on of a job's messages. They are denser towards the end, because the worker's
+/// start-up can account for most of the messages.
 pub(super) fn spread(messages: usize) -> Vec<usize> {
     let halves = std::iter::successors(Some(messages / 2), |rest| (*rest > 1).then_some(rest / 2));
     let mut points: Vec<_> = [messages.div_ceil(4)]
@@ -118,8 +121,8 @@ pub(super) fn takeovers_around(points: &Points, point: usize) -> [Option<usize>;
     [before, after].map(|report| report.map(|report| report.point))
 }
 
-/// The point that halves the untried points directly before `point`. A sample may have skipped all at which the
-/// first copy holds the lock, and the second can still take over.
+/// The middle of the untried points directly before `point`, for a binary search. A sample may have skipped every
+/// point at which the first copy owns the lock and the second can still take over.
 pub(super) fn untried_before(points: &Points, point: usize) -> Option<usize> {
     let previous = points
         .range(..point)

@@ -149,7 +149,9 @@ impl Event {
             Actor::Second => "second copy",
             Actor::Drill => "drill",
         };
-        let (seconds, milliseconds) = (self.at_milliseconds / 1_000, self.at_milliseconds % 1_000);
+        let seconds = self.at_milliseconds / 1_000;
+        let milliseconds = self.at_milliseconds % 1_000;
+
         [
             format!("{seconds}.{milliseconds:03} s"),
             actor.to_owned(),

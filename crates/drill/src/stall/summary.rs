@@ -1,4 +1,4 @@
-//! Words the conclusion, the remedies and the limits of a drill, for every output format. Pure.
+//! Composes the conclusion, the remedies and the limits of a drill, for every output format. Pure.
 
 use fencedlock_core::util::text::plural;
 use fencedlock_rules::drill::Untested;
@@ -22,7 +22,7 @@ const REMEDIES: [&str; 4] = [
      --help`.",
 ];
 
-/// For data that was wrong even before the first copy resumed.
+/// The remedies for data that was wrong even before the first copy resumed.
 const REMEDIES_FOR_REPEATED_WORK: [&str; 2] = [
     "The check failed before the first copy resumed, so its successor repeated or dropped half-done work, as it would \
      after a crash. Fencing does not prevent that. Do the work and record that it is done in one transaction.",
@@ -62,6 +62,7 @@ pub fn conclusion(report: &StallReport) -> [String; 2] {
     };
     let tried = plural(report.points.len(), "tried point");
     let messages = report.messages.unwrap_or_default();
+
     match report.outcome {
         Outcome::Passed if report.points.len() < messages => [
             format!("Passed a sample: {} of {messages} points were tried, and the data was damaged at none.", report.points.len()),
@@ -155,6 +156,7 @@ pub(super) fn untested(plan: &Plan, calibration: &Calibration, points: &Points) 
              that fails until the work is done shows more",
         ));
     }
+
     let variables: Vec<_> = plan.routes.iter().map(Route::variable).collect();
     items.push(item(
         "other work",

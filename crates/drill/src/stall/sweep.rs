@@ -1,4 +1,7 @@
-//! Runs the calibration and the trials, resolves their doubts with control experiments, and builds the report.
+//! Runs the calibration and the trials, and builds the report.
+//!
+//! A point is a message at which the first copy is stalled, and a trial is one run with such a stall. If the trials
+//! leave open whether the first copy owned the lock, a control experiment repeats one without expiring the lock.
 
 use std::{io, time::Instant};
 
@@ -79,7 +82,9 @@ struct Sweep<'a> {
 
 impl Sweep<'_> {
     async fn run(&mut self) -> Result<(), Inconclusive> {
-        let (plan, began) = (self.stage.plan, Instant::now());
+        let plan = self.stage.plan;
+        let began = Instant::now();
+
         (self.progress)(Progress::Calibrating);
         let calibration = calibrate(&mut self.stage).await?;
         self.calibration = Some(calibration.clone());
@@ -100,6 +105,8 @@ impl Sweep<'_> {
         if matches!(plan.data_test, DataTest::State(_)) && !self.stage.grants_the_lock() {
             self.excuse_changes_before_the_lock(&calibration).await?;
         }
+
+        // `shows_a_takeover` may try more points, and one of them may fail, so the failure is tested again.
         if self.failure.is_none()
             && !self.shows_a_takeover(&calibration).await?
             && self.failure.is_none()
@@ -109,6 +116,7 @@ impl Sweep<'_> {
         Ok(())
     }
 
+    /// Runs the trial of one point, records its result, and reports the progress.
     async fn try_point(
         &mut self,
         calibration: &Calibration,
@@ -162,6 +170,7 @@ impl Sweep<'_> {
                 Data::Damaged
             }
         };
+
         PointReport {
             point: trial.point,
             takeover: Some(takeover),
@@ -175,11 +184,13 @@ impl Sweep<'_> {
         calibration: &Calibration,
         data: DataResult,
     ) -> Failure {
-        let (plan, is_granted) = (self.stage.plan, self.stage.grants_the_lock());
+        let plan = self.stage.plan;
+        let is_granted = self.stage.grants_the_lock();
         let (options, worker) = &plan.command_line;
         let fingerprint = calibration.landmarks.fingerprint(trial.point);
         let fingerprint =
             fingerprint.map_or_else(String::new, |hash| format!(" --fingerprint {hash}"));
+
         Failure {
             point: trial.point,
             timeline: timeline::of(trial, &data, plan, is_granted),
@@ -212,11 +223,13 @@ impl Sweep<'_> {
         let Some((failed, next)) = judge::leading_failures(&self.points) else {
             return Ok(());
         };
+
         for point in failed.iter().rev() {
             if self.holds_the_lock(calibration, *point).await? {
                 return Ok(());
             }
         }
+
         if next.takeover == Some(Takeover::Complete)
             && !self.holds_the_lock(calibration, next.point).await?
         {
@@ -236,14 +249,15 @@ impl Sweep<'_> {
 
     /// Whether the second copy took over from a first copy that held the lock.
     ///
-    /// If it did the work at every point that had any, some of them were inside the lock. Otherwise the lock may
-    /// never have expired, and a control experiment has to show that its expiry made the difference.
+    /// If it did the work wherever work was left, the first copy held the lock at some of those points. Otherwise the
+    /// lock may never have expired, and a control experiment has to show that its expiry made the difference.
     async fn shows_a_takeover(&mut self, calibration: &Calibration) -> Result<bool, Inconclusive> {
         if self.stage.grants_the_lock()
             || matches!(self.stage.plan.selection, Selection::One { .. })
         {
             return Ok(judge::has_survived_a_takeover(&self.points));
         }
+
         if self.first_doubt().is_none() && self.points.len() < calibration.messages {
             self.extend_sample_into_the_lock(calibration).await?;
         }
@@ -255,6 +269,7 @@ impl Sweep<'_> {
             self.try_point(calibration, point, 0).await?;
             doubt = self.first_doubt().unwrap_or(doubt);
         }
+
         for point in judge::takeovers_around(&self.points, doubt)
             .into_iter()
             .flatten()
@@ -290,6 +305,7 @@ impl Sweep<'_> {
         Ok(())
     }
 
+    /// The result of a drill in which no takeover was seen, with advice for the likely cause.
     fn no_takeover(&self, calibration: &Calibration) -> Inconclusive {
         let plan = self.stage.plan;
         let advice = if matches!(plan.selection, Selection::One { .. }) {
@@ -325,6 +341,7 @@ impl Sweep<'_> {
             (None, Some(_)) => Outcome::Inconclusive,
             (None, None) => Outcome::Passed,
         };
+
         let untested = self
             .calibration
             .as_ref()

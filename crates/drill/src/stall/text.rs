@@ -59,6 +59,7 @@ pub(crate) fn untested(items: &[Untested]) -> String {
     if items.is_empty() {
         return String::new();
     }
+
     let line = |item: &Untested| format!("- {}: {}\n", printable(&item.what), printable(&item.why));
     std::iter::once("\nNot tested:\n".to_owned())
         .chain(items.iter().map(line))
@@ -100,6 +101,7 @@ pub(crate) fn section(title: &str, body: &str) -> String {
     if body.is_empty() {
         return String::new();
     }
+
     let lines = body
         .lines()
         .map(|line| format!("  {}\n", printable(&line.replace('\t', "  "))));

@@ -1,4 +1,4 @@
-//! Tells the story of one trial. Pure.
+//! Lists the events of one trial in order. Pure.
 
 use std::time::Instant;
 

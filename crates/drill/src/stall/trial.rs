@@ -74,6 +74,8 @@ enum Successor {
     BehindExpire(ShellCommand),
 }
 
+/// Suspends the first copy at a point, runs the second copy, and resumes the first.
+///
 /// Returns `None` if the first copy ends before it reaches the point.
 pub(super) async fn run(
     stage: &mut Stage<'_>,
@@ -177,6 +179,7 @@ async fn expire(stage: &Stage<'_>) -> Result<Option<ShellCommand>, Inconclusive>
     }
 }
 
+/// Looks at the data while the first copy is suspended, if the data test can show that work was done.
 async fn observe_work(
     stage: &Stage<'_>,
     calibration: &Calibration,
@@ -237,9 +240,11 @@ async fn run_second_copy_for_a_while(
             copy.restart_clock();
         }
     }
+
     Ok(Successor::Ended(copy.finish().await?))
 }
 
+/// Lets the second copy run to its end after the first has ended. Also returns its state at the resumption.
 async fn finish_second_copy(
     stage: &mut Stage<'_>,
     successor: Successor,
