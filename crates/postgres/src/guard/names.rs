@@ -74,7 +74,7 @@ pub(crate) const OPTIONAL_RELATIONS: [&str; 7] = [
 pub(crate) const TERMINATED: &str = "terminated";
 /// The sequence that tells whether the guard admits writes without a claim.
 pub(crate) const OPENED: &str = "opened";
-/// The sequence that identifies the database in which the operator last proved the guard.
+/// The sequence that identifies the database in which the operator last began a proof of the guard.
 pub(crate) const HOME: &str = "home";
 /// The sequences that record which roles are in use.
 pub(crate) const ROLE_SEQUENCES: [&str; 3] = ["last_login", "writer_seen", "exempt_seen"];

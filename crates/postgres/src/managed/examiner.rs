@@ -122,7 +122,7 @@ impl Examiner<'_> {
         Ok(())
     }
 
-    /// Adds the limit that shared tables put on the guarantee, with its fix if that can be read.
+    /// Adds the limit `UnclaimedWritesPass`, with its fix if that can be read.
     async fn report_sharing_limit(&mut self, audit: &GuardAudit) {
         let spec = &self.backend.spec;
         let limit = audit.sharing.limit(spec);
