@@ -167,6 +167,7 @@ fn each_framework_gets_its_own_few_lines() {
         let Generated {
             documents,
             instructions,
+            ..
         } = init(&project, &format!("{file}:2"), &flags).unwrap();
         let changes = instructions
             .split_once("Change the code:")
@@ -384,6 +385,7 @@ fn by_default_transactions_are_checked_and_the_operator_gets_nothing_on_the_appl
         let Generated {
             documents,
             instructions,
+            ..
         } = init(&project, "job.py:2", CRITICAL).unwrap();
         let boundary = &documents[1]["spec"];
         let fields = &boundary[section];
@@ -552,6 +554,7 @@ fn any_line_is_accepted_and_only_the_calls_of_its_lock_are_declared() {
         let Generated {
             documents,
             instructions,
+            ..
         } = init(&project, source, CRITICAL).unwrap();
         assert_eq!(
             documents[0]["metadata"]["annotations"]["fencedlock.dev/sources"],
