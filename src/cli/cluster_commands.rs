@@ -31,7 +31,7 @@ pub(super) enum Command {
     CopyBinary(copy_binary::Args),
     /// List and settle operations sent to receivers that cannot be fenced
     Ledger(ledger::Args),
-    /// Print the SQL that installs a PostgreSQL or MySQL guard, or remove a guard
+    /// Print the setup of a PostgreSQL, MySQL or Redis guard, or remove a guard
     Guard(guard::Args),
     /// Test the installation, or with -f try manifests before they are applied
     Check(check::Args),

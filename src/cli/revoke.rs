@@ -36,7 +36,7 @@ pub(super) struct Args {
 }
 
 const LONG_HELP: &str = "\
-The operator raises every write boundary to a new epoch without a holder, and tests each one. The
+The operator raises every write boundary to a new epoch without an owner, and tests each one. The
 Lease is unchanged: the owner can keep renewing it, but gets no further epoch for this term. To
 begin a new term, stop the process, or let it release the Lease and acquire it again.
 

@@ -88,12 +88,12 @@ pub(crate) fn plan(
 fn shared_account_note(facts: &WorkloadFacts) -> Option<String> {
     let account = &facts.summary.service_account;
     (facts.summary.account_users.len() > 1).then(|| {
-format!(
+        format!(
             "Mode Enforce does not begin while several workloads use ServiceAccount {account} ({}), because only \
              the leader's pod could write: give the others their own.",
             facts.summary.account_users.join(", ")
-)
-})
+        )
+    })
 }
 
 /// Adds the steps from the account's enrolment to mode Enforce.

@@ -298,10 +298,10 @@ fn table_line(schema: &str, name: &str, proposal: &Proposal) -> String {
 /// The comment that suggests `expectClaimsEvery`.
 fn claim_interval_lines(interval: ShortDuration) -> [String; 3] {
     [
-            "  # If every run writes, this line detects a rollback to a version that sends no claim. The lock is then".to_owned(),
-            "  # Unproven after the schedule's longest gap, plus a margin, without a claim.".to_owned(),
-            format!("  # expectClaimsEvery: {interval}"),
-]
+        "  # If every run writes, this line detects a rollback to a version that sends no claim. The lock is then".to_owned(),
+        "  # Unproven after the schedule's longest gap, plus a margin, without a claim.".to_owned(),
+        format!("  # expectClaimsEvery: {interval}"),
+    ]
 }
 
 /// The lines that exempt the database's administrators, if there are any.

@@ -38,7 +38,7 @@ pub(crate) struct Args {
     pub(super) lock: Option<String>,
     #[command(flatten)]
     pub(super) cluster: cluster::ClusterArgs,
-    /// Timeout for the operator's examination of each boundary, not counting a ServiceAccount boundary's
+    /// Timeout for the operator's proof of each boundary, not counting a ServiceAccount boundary's
     /// drain. With a command, also for each run of it and of the shell commands
     #[arg(long, value_name = "DURATION", default_value = "1m")]
     pub(super) timeout: ShortDuration,

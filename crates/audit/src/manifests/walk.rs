@@ -422,7 +422,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Sends a file that is not a manifest if the selection includes it. Reports it as skipped if only its place
-    /// excludes it. `is_own` tells whether it is neither a symbolic link nor ignored by Git.
+    /// excludes it. `is_own` tells whether neither it nor a directory above it is a symbolic link or ignored by Git.
     fn select_other_file(
         &mut self,
         file: &Path,
