@@ -342,9 +342,12 @@ impl SourceText<'_> {
     /// Whether `at` is in the first line of one of Python's `with` statements.
     fn is_in_with_statement(&self, at: usize) -> bool {
         static WITH: LazyRegex = LazyLock::new(|| compile(r"\A\s*(?:async )?with\b"));
-        let start = memchr::memrchr(b'\n', &self.bare[..at]).map_or(0, |end| end + 1);
+        if self.language != Language::Python {
+            return false;
+        }
 
-        self.language == Language::Python && is_match(&WITH, &self.bare[start..at])
+        let start = memchr::memrchr(b'\n', &self.bare[..at]).map_or(0, |end| end + 1);
+        is_match(&WITH, &self.bare[start..at])
     }
 }
 
