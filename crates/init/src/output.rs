@@ -141,3 +141,28 @@ fn create(path: &Path, content: &str) -> io::Result<()> {
     path.parent().map(fs::create_dir_all).transpose()?;
     File::create_new(path)?.write_all(content.as_bytes())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_summary_has_three_steps_and_counts_the_others() {
+        let mut output = GeneratedFiles::default();
+        for number in 1..=5 {
+            output.step("Run it.", format!("command-{number}"));
+        }
+
+        let summary = output.summary(Path::new("files"));
+
+        assert!(
+            summary.contains("command-3") && !summary.contains("command-4"),
+            "{summary}"
+        );
+        assert!(
+            summary.ends_with("README.md has 2 more steps.\n"),
+            "{summary}"
+        );
+        assert!(output.instructions().contains("command-5"));
+    }
+}
