@@ -147,7 +147,7 @@ impl SourceText<'_> {
     fn keys(&self, list: Range<usize>) -> Range<usize> {
         static KEY_LIST: LazyRegex = LazyLock::new(|| {
             compile(
-                r"\A(?:\[\]string\{|new [\w.]*\[\]\s*\{|(?:\{\s*)?(?:keys\s*[:=]\s*)?\[|[\w.]*(?:List|\.of|[lL]istOf)\()",
+                r"\A(?:\[\]string\{|new [\w.]*\[\]\s*\{|(?:\{\s*)?(?:keys\s*[:=]\s*)?\[|[\w.]*(?:List|\.of|listOf|ListOf)\()",
             )
         });
 
