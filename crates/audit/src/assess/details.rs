@@ -92,7 +92,10 @@ pub(super) fn summarize_boundaries(
         }
     };
 
-    required.into_iter().map(summarize).collect()
+    // `collect` would reuse the much larger allocation of `required`, for each of thousands of locks.
+    let mut summaries = Vec::with_capacity(required.len());
+    summaries.extend(required.into_iter().map(summarize));
+    summaries
 }
 
 /// The fence and refusals in a boundary's status. `None` if it has neither.

@@ -105,17 +105,19 @@ pub struct Declared<K> {
 
 /// Returns an object's kind, namespace and name.
 pub fn object_id(value: &Value, default_namespace: &Arc<str>) -> ObjectId {
-    let text = |pointer: &str| {
-        value
-            .pointer(pointer)
-            .and_then(Value::as_str)
-            .filter(|text| !text.is_empty())
-    };
+    let metadata = &value["metadata"];
+    let namespace = text(&metadata["namespace"]);
+
     ObjectId {
-        kind: text("/kind").unwrap_or_default().into(),
-        namespace: text("/metadata/namespace").map_or_else(|| default_namespace.clone(), Arc::from),
-        name: text("/metadata/name").unwrap_or_default().into(),
+        kind: text(&value["kind"]).unwrap_or_default().into(),
+        namespace: namespace.map_or_else(|| default_namespace.clone(), Arc::from),
+        name: text(&metadata["name"]).unwrap_or_default().into(),
     }
+}
+
+/// The value as a string, unless it is empty or of another type.
+fn text(value: &Value) -> Option<&str> {
+    value.as_str().filter(|text| !text.is_empty())
 }
 
 /// Extracts the relevant data from one object. Returns `None` if the object is unrelated to locks.
@@ -124,21 +126,14 @@ pub fn extract(
     place: &SourceLocation,
     default_namespace: &Arc<str>,
 ) -> Option<AuditItem> {
-    let text = |pointer: &str| {
-        value
-            .pointer(pointer)
-            .and_then(Value::as_str)
-            .filter(|text| !text.is_empty())
-    };
-
-    let api_version = text("/apiVersion").unwrap_or_default();
+    let kind = text(&value["kind"]);
+    let api_version = text(&value["apiVersion"]).unwrap_or_default();
     let (group, version) = api_version.split_once('/').unwrap_or((api_version, ""));
     // Match misspellings too: the API server rejects them, while the author believes that the lock is
     // declared.
-    let is_fencedlock =
-        group.eq_ignore_ascii_case(GROUP) || text("/kind").is_some_and(is_fencedlock_kind);
+    let is_fencedlock = group.eq_ignore_ascii_case(GROUP) || kind.is_some_and(is_fencedlock_kind);
 
-    let kind = text("/kind").or_else(|| is_fencedlock.then_some(""))?;
+    let kind = kind.or_else(|| is_fencedlock.then_some(""))?;
     let id = object_id(value, default_namespace);
     if !is_fencedlock {
         return inventory::extract_fact(value, api_version, &id, place)
@@ -308,7 +303,6 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
     }
     findings.extend(errors.iter().map(|error| field_finding(error, value)));
 
-    let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
     let workloads = annotations(value).and_then(|all| all.get(Declarations::ANNOTATION)?.as_str());
     if let Some(entry) = workloads.and_then(Declarations::wrong) {
         let message = format!(
@@ -338,6 +332,9 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
         }));
     }
 
+    let spec = &value["spec"];
+    let lease = spec["coordinator"]["lease"]["name"].as_str();
+    let created = value["metadata"]["creationTimestamp"].as_str();
     Declared {
         id,
         place: place.clone(),
@@ -346,12 +343,12 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
         findings,
         suppressions,
         lock_ref: named_lock(value).map(str::to_owned),
-        class: value
-            .pointer("/spec/class")
+        class: spec
+            .get("class")
             .and_then(|class| <LockClass as serde::Deserialize>::deserialize(class).ok()),
-        lease: text("/spec/coordinator/lease/name").map(str::to_owned),
+        lease: lease.map(str::to_owned),
         workloads: workloads.map(str::to_owned),
-        created: text("/metadata/creationTimestamp").and_then(|time| time.parse().ok()),
+        created: created.and_then(|time| time.parse().ok()),
     }
 }
 

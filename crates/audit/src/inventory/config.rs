@@ -87,6 +87,7 @@ pub fn parse(value: &Value, id: &ObjectId) -> Config {
         }
     }
 
+    values.shrink_to_fit();
     Config {
         namespace: id.namespace.clone(),
         name: id.name.clone(),

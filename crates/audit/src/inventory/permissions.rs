@@ -42,14 +42,16 @@ fn labels(value: Option<&Value>) -> Labels {
         .collect()
 }
 
+/// An account, by namespace and name. A name of `None` means all accounts in the namespace.
+type BoundAccount = (Arc<str>, Option<Arc<str>>);
+
 /// A binding of a role to ServiceAccounts.
 #[derive(Clone, Debug)]
 pub struct Binding {
     role: RoleKey,
     /// The namespace in which the binding applies, or `None` if it is cluster-wide.
     namespace: Option<Arc<str>>,
-    /// The accounts, by namespace and name. A name of `None` means all accounts in the namespace.
-    accounts: Vec<(Arc<str>, Option<Arc<str>>)>,
+    accounts: Box<[BoundAccount]>,
     /// Whether it applies to every ServiceAccount of the cluster.
     is_for_all: bool,
     /// Whether the fencedlock chart rendered the binding.

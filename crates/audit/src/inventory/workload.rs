@@ -187,8 +187,8 @@ pub(crate) fn parse(
     let may_be_known = containers
         .iter()
         .any(|container| container.backend.is_some());
-    let pod_labels = value
-        .pointer("/spec/template/metadata/labels")
+    let pod_labels = value["spec"]["template"]["metadata"]
+        .get("labels")
         .filter(|_| may_be_known);
 
     let is_relevant = !containers.is_empty()
@@ -208,8 +208,8 @@ pub(crate) fn parse(
         singletons,
         suppressions,
         suppression_errors,
-        has_namespace: value.pointer("/metadata/namespace").is_some(),
-        is_owned: value.pointer("/metadata/ownerReferences/0").is_some(),
+        has_namespace: value["metadata"].get("namespace").is_some(),
+        is_owned: value["metadata"]["ownerReferences"].get(0).is_some(),
         is_on_host_network: pods
             .is_some_and(|pods| pods.get("hostNetwork") == Some(&Value::Bool(true))),
         concurrency: if is_long_running {

@@ -67,7 +67,5 @@ pub enum FindingExemption {
 
 /// The annotations of an object.
 pub fn annotations(value: &Value) -> Option<&Map<String, Value>> {
-    value
-        .pointer("/metadata/annotations")
-        .and_then(Value::as_object)
+    value["metadata"]["annotations"].as_object()
 }
