@@ -8,7 +8,7 @@ use fencedlock_audit::{
         input::{self as internal, Assessment, AuditOptions},
         read::AuditItem,
     },
-    inventory::{DetectedLock, Inventory, scaffold},
+    inventory::{DetectedLock, scaffold},
     page::{Filter, PageMode, render},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -36,7 +36,7 @@ impl AuditInput {
 
 /// Renders one YAML document per distinct detected lock.
 pub fn manifests(detected: &[DetectedLock]) -> String {
-    scaffold::manifests(detected, &Inventory::default(), &[], "")
+    scaffold::lock_manifests(detected)
 }
 
 /// Writes the page for an audit result. Ages are relative to `now`.

@@ -30,7 +30,7 @@ pub use super::{
 };
 use crate::{
     baseline::Baseline,
-    inventory::{Declarations, Inventory, InventoryResult, scaffold},
+    inventory::{Declarations, Inventory, InventoryResult, WorkloadTraits, scaffold},
 };
 
 /// The input of an audit: all collected objects.
@@ -104,7 +104,8 @@ impl AuditInput {
     /// Generates a manifest for each undeclared lock.
     pub fn scaffold(self, options: &AuditOptions) -> String {
         let inventory = self.inventory.clone();
-        scaffold::manifests(&self.evaluate(options).0.unclassified, &inventory, &[], "")
+        let (result, coverages) = self.evaluate(options);
+        scaffold::manifests(&result.unclassified, &inventory, &coverages.traits, &[], "")
     }
 
     /// Evaluates the objects, without the steps of [`finish`].
@@ -171,18 +172,23 @@ impl AuditInput {
         drop((boundaries, locks));
 
         let detected = inventory.detect(&declared, options.is_cluster, &mut coverages.traits);
-        add_detected(&mut result, detected, options);
+        add_detected(&mut result, detected, &coverages.traits, options);
 
         (result, coverages)
     }
 }
 
 /// Adds the locks that the inventory detected, and their findings, to `result`.
-fn add_detected(result: &mut Assessment, detected: InventoryResult, options: &AuditOptions) {
+fn add_detected(
+    result: &mut Assessment,
+    detected: InventoryResult,
+    traits: &WorkloadTraits,
+    options: &AuditOptions,
+) {
     let undeclared = detected
         .unclassified
         .iter()
-        .map(|lock| lock.locate(lock.finding()));
+        .map(|lock| lock.locate(lock.finding_with(traits)));
     for (object, place, suppressions, finding) in detected.findings.into_iter().chain(undeclared) {
         record_findings(
             &mut result.findings,

@@ -141,8 +141,14 @@ impl Project {
                 inventory.add((**fact).clone());
             }
         }
-        let undeclared = self.evaluate(&Survey::default(), options).0.unclassified;
-        scaffold::manifests(&undeclared, &inventory, &survey.sites, namespace)
+        let (result, coverages) = self.evaluate(&Survey::default(), options);
+        scaffold::manifests(
+            &result.unclassified,
+            &inventory,
+            &coverages.traits,
+            &survey.sites,
+            namespace,
+        )
     }
 }
 

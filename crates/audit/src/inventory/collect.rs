@@ -179,6 +179,7 @@ impl Inventory {
             let locks = elections::detect(workload, &self.configs, &lease_permissions);
 
             record_traits(traits, workload, locks.controller, locks.disabled);
+            traits.add_elections(&locks.elections);
 
             for mut election in locks.elections {
                 let findings = std::mem::take(&mut election.findings).into_iter();

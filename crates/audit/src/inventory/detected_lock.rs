@@ -9,11 +9,7 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::api::TokenKind;
 
-use super::singleton;
-
-/// The words that mark the evidence of an election which the input does not show to be enabled. They are part of
-/// `shown_by`, because the released [`LockMechanism`] cannot gain a field.
-pub(super) const MAY_BE_OFF: &str = "so the election may be off";
+use super::{singleton, traits::WorkloadTraits};
 
 /// The mechanism of a detected lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,25 +49,9 @@ pub enum LockMechanism {
     Single(singleton::Single),
 }
 
-impl LockMechanism {
-    /// Whether this is an election that the input permits, but does not show to be enabled.
-    pub(super) fn may_be_off(&self) -> bool {
-        match self {
-            Self::Election { shown_by, .. } | Self::Elsewhere { shown_by, .. } => {
-                shown_by.contains(MAY_BE_OFF)
-            }
-            Self::Lease { .. } | Self::Single(_) => false,
-        }
-    }
-
-    /// The verb for an election in a message.
-    pub(super) fn elects(&self) -> &'static str {
-        if self.may_be_off() {
-            "may elect"
-        } else {
-            "elects"
-        }
-    }
+/// The verb for an election in a message.
+pub(super) const fn elects(may_be_off: bool) -> &'static str {
+    if may_be_off { "may elect" } else { "elects" }
 }
 
 /// A lock that the audit detected.
@@ -114,8 +94,14 @@ impl DetectedLock {
 
     /// Returns the finding that reports this lock as undeclared.
     pub fn finding(&self) -> AuditFinding {
-        let elects = self.form.elects();
-        let (takes, declare) = if self.form.may_be_off() {
+        self.finding_with(&WorkloadTraits::default())
+    }
+
+    /// Like [`Self::finding`], but says so if `traits` show that the election may be off.
+    pub(crate) fn finding_with(&self, traits: &WorkloadTraits) -> AuditFinding {
+        let may_be_off = traits.may_be_off(self);
+        let elects = elects(may_be_off);
+        let (takes, declare) = if may_be_off {
             ("may take", "If the election is on, declare")
         } else {
             ("takes", "Declare")

@@ -5,7 +5,7 @@
 use fencedlock_catalog::findings::catalogue as rule;
 
 use super::{
-    detected_lock::{DetectedLock, LockMechanism, ObjectFinding},
+    detected_lock::{DetectedLock, LockMechanism, ObjectFinding, elects},
     elections::DetectedElection,
 };
 
@@ -14,12 +14,14 @@ use super::{
 struct LockUser<'a> {
     container: &'a str,
     detected: &'a DetectedLock,
+    may_be_off: bool,
     /// The lock's kind, namespace and name.
     lock: (&'a str, &'a str, Option<&'a str>),
 }
 
 impl<'a> LockUser<'a> {
-    fn from_detected(detected: &'a DetectedLock) -> Option<Self> {
+    fn from_election(election: &'a DetectedElection) -> Option<Self> {
+        let detected = &election.lock;
         let (container, lock) = match &detected.form {
             LockMechanism::Election {
                 container,
@@ -40,13 +42,14 @@ impl<'a> LockUser<'a> {
         Some(Self {
             container,
             detected,
+            may_be_off: election.may_be_off,
             lock,
         })
     }
 
     fn describe_lock(&self) -> String {
         let (kind, namespace, name) = self.lock;
-        let doubt = if self.detected.form.may_be_off() {
+        let doubt = if self.may_be_off {
             " (this election may be off)"
         } else {
             ""
@@ -69,23 +72,20 @@ enum WorkKey<'a> {
 /// Reports each workload whose lock differs from that of the first workload in its group.
 pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
     let mut all: Vec<(WorkKey<'_>, LockUser<'_>)> = Vec::new();
-    for DetectedElection {
-        lock: detected,
-        cluster_wide_application: for_whole_cluster,
-        ..
-    } in elections
-    {
+    for election in elections {
         let Some(
             owner @ LockUser {
                 lock: (_, namespace, name),
                 ..
             },
-        ) = LockUser::from_detected(detected)
+        ) = LockUser::from_election(election)
         else {
             continue;
         };
 
-        let program = for_whole_cluster.map(|program| WorkKey::Application(program, name));
+        let program = election
+            .cluster_wide_application
+            .map(|program| WorkKey::Application(program, name));
         all.extend(
             program
                 .into_iter()
@@ -117,7 +117,7 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
                  no mutual exclusion, so both are active at once. Run only one of them, or configure both \
                  to use the same lock",
                 other.container,
-                other.detected.form.elects(),
+                elects(other.may_be_off),
                 other.describe_lock(),
                 first.detected.object,
                 first.describe_lock(),

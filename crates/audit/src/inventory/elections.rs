@@ -18,7 +18,7 @@ use super::{
     concurrency::PodConcurrency,
     config::ConfigMaps,
     container::ParsedContainer,
-    detected_lock::{DetectedLock, LockMechanism, MAY_BE_OFF},
+    detected_lock::{DetectedLock, LockMechanism},
     permissions::{LeasePermissions, WritableLeases},
     related::{ContainerRole, RoleKind},
     settings::{ElectionSetting, SettingKind, parse_bool},
@@ -26,10 +26,15 @@ use super::{
     workload::Workload,
 };
 
+/// Ends the evidence of an election that the input does not show to be enabled.
+const MAY_BE_OFF: &str = "so the election may be off";
+
 /// A detected leader election.
 #[derive(Debug)]
 pub(super) struct DetectedElection {
     pub(super) lock: DetectedLock,
+    /// Whether the input permits the election, but does not show it to be enabled.
+    pub(super) may_be_off: bool,
     /// Configuration problems, reported whether or not the lock is declared.
     pub(super) findings: Vec<AuditFinding>,
     pub(super) times: ElectionDeadlines,
@@ -140,9 +145,10 @@ pub(super) fn detect(
             "{}, which is the only evidence, {MAY_BE_OFF}",
             permission_evidence(workload)
         );
-        detected
-            .elections
-            .push(detected_election(workload, main, None, writable, evidence));
+        detected.elections.push(DetectedElection {
+            may_be_off: true,
+            ..detected_election(workload, main, None, writable, evidence)
+        });
     }
 
     detected
@@ -185,8 +191,10 @@ fn add_elections(
         .controller
         .or_else(|| known.map(|lock| lock.system));
 
-    let new_election =
-        |lock, evidence| detected_election(workload, resolved, lock, writable, evidence);
+    let new_election = |lock, evidence| DetectedElection {
+        may_be_off: matches!(resolved.state, ElectionState::Unknown(_)),
+        ..detected_election(workload, resolved, lock, writable, evidence)
+    };
     let enabled_by_default: Vec<_> = objects.iter().filter(|lock| lock.by_default).collect();
     let evidence = match &resolved.state {
         ElectionState::Enabled(source) => source.clone(),
@@ -251,6 +259,7 @@ fn detected_election(
 
     DetectedElection {
         lock: locate(workload, mechanism),
+        may_be_off: false,
         findings,
         times,
         cluster_wide_application: lock

@@ -3,7 +3,7 @@
 //! The class is left empty to force an explicit decision: the API server rejects an empty class, and the
 //! audit reports the lock as unclassified.
 //!
-//! Start with [`manifests`]. `fencedlock init` renders its lock with the same code.
+//! Start with `manifests`. `fencedlock init` renders its lock with the same code.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,18 +20,31 @@ use fencedlock_core::{
 use super::{
     collect::Inventory,
     declarations::Declarations,
-    detected_lock::{DetectedLock, LockMechanism},
+    detected_lock::{DetectedLock, LockMechanism, elects},
     scaffold_boundary,
     singleton::Single,
+    traits::WorkloadTraits,
     undeclared::UndeclaredLock,
 };
 use crate::source::{LockSite, SiteDeclaration};
 
+/// Renders one YAML document per distinct detected lock, without knowledge of its workload.
+pub fn lock_manifests(detected: &[DetectedLock]) -> String {
+    manifests(
+        detected,
+        &Inventory::default(),
+        &WorkloadTraits::default(),
+        &[],
+        "",
+    )
+}
+
 /// Renders one YAML document per distinct detected lock, and suggests a boundary for each election whose
 /// workload is in `inventory`. Also declares the `sites` in source code, in `site_namespace`.
-pub fn manifests(
+pub(crate) fn manifests(
     detected: &[DetectedLock],
     inventory: &Inventory,
+    traits: &WorkloadTraits,
     sites: &[LockSite],
     site_namespace: &str,
 ) -> String {
@@ -91,7 +104,7 @@ pub fn manifests(
             &name,
             namespace,
             lease,
-            &other_candidates(lock, others),
+            &other_candidates(lock, others, traits),
             sites,
         );
 
@@ -318,6 +331,7 @@ fn lease_of(lock: &DetectedLock) -> (&Arc<str>, Option<&str>) {
 fn other_candidates<'a>(
     lock: &DetectedLock,
     on_lease: &[&'a DetectedLock],
+    traits: &WorkloadTraits,
 ) -> BTreeMap<&'a ObjectId, &'static str> {
     let is_other = |other: &&&DetectedLock| {
         let is_generated = ["Pod", "ReplicaSet"].contains(&&*other.object.kind);
@@ -328,7 +342,7 @@ fn other_candidates<'a>(
     on_lease
         .iter()
         .filter(is_other)
-        .map(|other| (&other.object, other.form.elects()))
+        .map(|other| (&other.object, elects(traits.may_be_off(other))))
         .collect()
 }
 

@@ -7,7 +7,7 @@ use fencedlock_catalog::findings::{AuditFinding, catalogue as rule};
 
 use super::{
     declarations::Declarations,
-    detected_lock::{DetectedLock, LockMechanism, ObjectFinding},
+    detected_lock::{DetectedLock, LockMechanism, ObjectFinding, elects},
     elections::DetectedElection,
     timing::{self, ElectionDeadlines},
 };
@@ -18,6 +18,7 @@ struct LeaseCandidate<'a> {
     lease: &'a str,
     container: &'a str,
     detected: &'a DetectedLock,
+    may_be_off: bool,
     times: ElectionDeadlines,
 }
 
@@ -25,6 +26,7 @@ impl<'a> LeaseCandidate<'a> {
     fn from_election(
         DetectedElection {
             lock: detected,
+            may_be_off,
             times,
             ..
         }: &'a DetectedElection,
@@ -44,6 +46,7 @@ impl<'a> LeaseCandidate<'a> {
             lease,
             container,
             detected,
+            may_be_off: *may_be_off,
             times: *times,
         })
     }
@@ -54,8 +57,8 @@ impl<'a> LeaseCandidate<'a> {
 }
 
 /// The start of a sentence that is true only if both elections are enabled.
-fn condition_for_both(one: &DetectedLock, other: &DetectedLock) -> &'static str {
-    if one.form.may_be_off() || other.form.may_be_off() {
+const fn condition_for_both(one: &LeaseCandidate<'_>, other: &LeaseCandidate<'_>) -> &'static str {
+    if one.may_be_off || other.may_be_off {
         "an election may be off, but if both are on, "
     } else {
         ""
@@ -136,16 +139,11 @@ fn shared_lease_finding(
         namespace,
         lease,
         container,
-        detected,
         ..
     } = candidate;
-    let elects = detected.form.elects();
-    let does = if first.detected.form.may_be_off() {
-        "may"
-    } else {
-        "does"
-    };
-    let condition = condition_for_both(detected, first.detected);
+    let elects = elects(candidate.may_be_off);
+    let does = if first.may_be_off { "may" } else { "does" };
+    let condition = condition_for_both(candidate, first);
 
     let message = format!(
         "container {container:?} {elects} a leader on Lease {namespace}/{lease}, and so {does} {}: {condition}\

@@ -1,6 +1,6 @@
 //! What the report needs to know about the workloads behind detected locks.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use fencedlock_catalog::findings::{
     catalogue as rule,
@@ -8,6 +8,10 @@ use fencedlock_catalog::findings::{
 };
 use serde_json::Value;
 
+use super::{
+    detected_lock::{DetectedLock, LockMechanism},
+    elections::DetectedElection,
+};
 use crate::source::GuardedDatabase;
 
 #[derive(Debug, Default)]
@@ -18,6 +22,8 @@ pub(crate) struct WorkloadTraits {
     pub(crate) databases: HashMap<ObjectId, GuardedDatabase>,
     /// The workloads and containers whose election is switched off.
     pub(super) disabled_elections: HashSet<(ObjectId, String)>,
+    /// The elections that the input permits, but does not show to be enabled.
+    uncertain_elections: BTreeSet<(ObjectId, LockMechanism)>,
 }
 
 impl WorkloadTraits {
@@ -25,6 +31,21 @@ impl WorkloadTraits {
         self.controllers.extend(other.controllers);
         self.databases.extend(other.databases);
         self.disabled_elections.extend(other.disabled_elections);
+        self.uncertain_elections.extend(other.uncertain_elections);
+    }
+
+    /// Records which of the `elections` may be off.
+    pub(super) fn add_elections(&mut self, elections: &[DetectedElection]) {
+        let uncertain = elections.iter().filter(|election| election.may_be_off);
+        self.uncertain_elections.extend(
+            uncertain.map(|election| (election.lock.object.clone(), election.lock.form.clone())),
+        );
+    }
+
+    /// Whether a lock is an election that the input permits, but does not show to be enabled.
+    pub(super) fn may_be_off(&self, lock: &DetectedLock) -> bool {
+        self.uncertain_elections
+            .contains(&(lock.object.clone(), lock.form.clone()))
     }
 
     /// Whether a finding reports replicas whose election is switched off.

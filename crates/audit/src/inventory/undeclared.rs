@@ -191,7 +191,7 @@ impl<'a> UndeclaredLock<'a> {
             .map(|site| site.fenceable())
             .min_by_key(rank)
             .unwrap_or_else(|| match self.store() {
-                Some("Lease") if self.detected.iter().all(|lock| lock.form.may_be_off()) => {
+                Some("Lease") if self.detected.iter().all(|lock| traits.may_be_off(lock)) => {
                     Fenceable::MayElect
                 }
                 Some("Lease") => Fenceable::ByApiServer,

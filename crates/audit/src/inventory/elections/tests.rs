@@ -5,15 +5,15 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use crate::{
-    assess::{input::AuditInput, lookup::AuditOptions, read, verdicts::Assessment},
-    inventory::{
-        DetectedLock, Inventory, LockMechanism, UndeclaredLock, scaffold, traits::WorkloadTraits,
+    assess::{
+        coverage::Coverages, input::AuditInput, lookup::AuditOptions, read, verdicts::Assessment,
     },
+    inventory::{DetectedLock, LockMechanism, UndeclaredLock, scaffold},
     source::Fenceable,
 };
 
 fn manifests(detected: &[DetectedLock]) -> String {
-    scaffold::manifests(detected, &Inventory::default(), &[], "")
+    scaffold::lock_manifests(detected)
 }
 
 fn rules(container: &Value, more: &[Value]) -> Vec<&'static str> {
@@ -38,6 +38,10 @@ fn elections(container: &Value, may_write_leases: bool, more: &[Value]) -> Vec<S
 }
 
 fn assess(container: &Value, may_write_leases: bool, more: &[Value]) -> Assessment {
+    evaluate(container, may_write_leases, more).0
+}
+
+fn evaluate(container: &Value, may_write_leases: bool, more: &[Value]) -> (Assessment, Coverages) {
     let meta = json!({"name": "web", "namespace": "shop"});
     let mut objects = vec![
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta,
@@ -69,7 +73,7 @@ fn assess(container: &Value, may_write_leases: bool, more: &[Value]) -> Assessme
         baseline: None,
         severities: BTreeMap::new(),
     };
-    input.evaluate(&options).0
+    input.evaluate(&options)
 }
 
 /// Durations are resolved through ConfigMaps, and huge values do not overflow.
@@ -181,11 +185,12 @@ fn an_election_is_certain_only_if_the_input_enables_it() {
         (container(&["--leader-elect"]), Fenceable::ByApiServer),
         (known, Fenceable::ByApiServer),
     ] {
-        let detected = assess(&container, true, &[]).unclassified;
+        let (result, coverages) = evaluate(&container, true, &[]);
+        let detected = result.unclassified;
         let locks = UndeclaredLock::all(&detected, &[], &BTreeMap::new());
-        assert_eq!(locks[0].fenceable(&WorkloadTraits::default()), expected);
+        assert_eq!(locks[0].fenceable(&coverages.traits), expected);
 
-        let finding = detected[0].finding();
+        let finding = detected[0].finding_with(&coverages.traits);
         assert_eq!(
             (finding.rule.id, &*finding.about),
             ("unclassified-leader-election", "m")
@@ -212,7 +217,7 @@ fn workloads_that_are_only_permitted_to_write_one_lease_may_share_it() {
         &container(&["--leader-elect", "--leader-election-id=web"]),
     );
 
-    let result = assess(&container(&[]), false, &[role, binding, certain]);
+    let (result, coverages) = evaluate(&container(&[]), false, &[role, binding, certain]);
     let shared = result
         .findings
         .iter()
@@ -227,7 +232,7 @@ fn workloads_that_are_only_permitted_to_write_one_lease_may_share_it() {
     // The other workload's flag shows that the Lease is in use.
     let locks = UndeclaredLock::all(&result.unclassified, &[], &BTreeMap::new());
     assert_eq!(
-        locks[0].fenceable(&WorkloadTraits::default()),
+        locks[0].fenceable(&coverages.traits),
         Fenceable::ByApiServer
     );
 }
