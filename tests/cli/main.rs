@@ -12,6 +12,7 @@
 )]
 
 mod compat;
+mod environments;
 mod fencing_off;
 mod gate;
 mod init;

@@ -7,7 +7,7 @@ use fencedlock_testkit::{
     tools::tool,
 };
 
-fn with_tools(files: &[(&str, &str)]) -> Project {
+pub fn with_tools(files: &[(&str, &str)]) -> Project {
     let project = Project::new(files);
     for name in ["helm", "kubectl"] {
         project.link(&format!("../bin/{name}"), tool(name));

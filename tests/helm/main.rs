@@ -12,4 +12,5 @@
 
 mod admission_fields;
 mod audit;
+mod baseline;
 mod chart;

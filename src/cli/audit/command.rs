@@ -222,8 +222,14 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         (project.evaluate(&survey, &options), survey)
     };
 
-    if let Some(stored) = &stored {
-        stored.limit_to_environments(&mut result.findings, &coverages.environments);
+    if let (Some(stored), Some(baseline)) = (&stored, &options.baseline) {
+        stored.limit_to_environments(
+            baseline,
+            &mut result.findings,
+            &coverages.environments,
+            &args.paths,
+            options.now,
+        );
     }
 
     if let Some(path) = &args.write_baseline {

@@ -68,7 +68,7 @@ impl Project {
             baseline.rename_locks(locks.map(|(id, place)| (origins.of(id, place), id)));
         }
 
-        let (mut result, coverages) = if is_rendered {
+        let (mut result, mut coverages) = if is_rendered {
             evaluate_each(&self.environments, environments, &options)
         } else {
             let items = self.environments.pop().unwrap_or_default().items;
@@ -85,6 +85,12 @@ impl Project {
             .iter()
             .map(BaselineEntry::from_finding)
             .collect();
+
+        let objects = result
+            .findings
+            .iter()
+            .map(|found| (found, origins.of(&found.object, &found.place)));
+        coverages.environments.record_origins(objects, &written);
 
         let written_errors: BTreeSet<_> = written.iter().collect();
         for found in result

@@ -2,10 +2,18 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use fencedlock_catalog::findings::object::{LocatedFinding, ObjectId, SourceLocation};
+
+use super::entries::BaselineEntry;
+use crate::manifests;
+
+/// In the name of a chart's environment, these precede the first values file and each further one. Baselines
+/// store the names, so they are part of the file format.
+const FIRST_VALUES: &str = " with ";
+const FURTHER_VALUES: &str = " and ";
 
 /// Identifies a finding among those of one audit. Its severity is left out, because the settings change it.
 type FindingKey = (SourceLocation, ObjectId, &'static str, String, String);
@@ -16,6 +24,10 @@ type FindingKey = (SourceLocation, ObjectId, &'static str, String, String);
 pub struct Environments {
     pub(super) names: BTreeSet<String>,
     of_findings: HashMap<FindingKey, Vec<String>>,
+    /// The objects that rendering renamed, as they are written.
+    origins: HashMap<(SourceLocation, ObjectId), ObjectId>,
+    /// The findings of the manifests without any rendering, and without their severities.
+    unrendered: BTreeSet<BaselineEntry>,
 }
 
 impl Environments {
@@ -50,10 +62,39 @@ impl Environments {
         self.of_findings.insert(key(found), names.collect());
     }
 
+    /// Records each finding's object as it is written, and the findings of the manifests without any rendering.
+    pub(crate) fn record_origins<'a>(
+        &mut self,
+        origins: impl Iterator<Item = (&'a LocatedFinding, &'a ObjectId)>,
+        unrendered: &[BaselineEntry],
+    ) {
+        self.origins = origins
+            .filter(|(found, written)| found.object != **written)
+            .map(|(found, written)| ((found.place.clone(), found.object.clone()), written.clone()))
+            .collect();
+        self.unrendered = unrendered
+            .iter()
+            .map(BaselineEntry::without_severity)
+            .collect();
+    }
+
+    /// The entry for a finding, with its object as it is written.
+    pub(super) fn as_written(&self, found: &LocatedFinding) -> BaselineEntry {
+        let written = self
+            .origins
+            .get(&(found.place.clone(), found.object.clone()));
+        BaselineEntry::for_object(written.unwrap_or(&found.object), found)
+    }
+
+    /// Whether the manifests have a finding without any rendering.
+    pub(super) fn has_unrendered(&self, written: &BaselineEntry) -> bool {
+        self.unrendered.contains(&written.without_severity())
+    }
+
     /// The environments of a finding, or else the directory of its manifest. Empty unless the finding is about
-    /// an object in a file.
+    /// an object in a file other than standard input.
     pub(super) fn of<'a>(&'a self, found: &'a LocatedFinding) -> Vec<&'a str> {
-        if found.object.kind.is_empty() || found.place.file.is_empty() {
+        if found.object.kind.is_empty() || matches!(&*found.place.file, "" | "-") {
             return Vec::new();
         }
 
@@ -61,6 +102,28 @@ impl Environments {
             Some(names) => names.iter().map(String::as_str).collect(),
             None => vec![directory_of(&found.place)],
         }
+    }
+}
+
+/// The name of the environment in which the chart in `directory` is rendered with `values`.
+pub(crate) fn chart_environment(directory: &str, values: &[PathBuf]) -> String {
+    let mut name = directory.to_owned();
+    for (index, file) in values.iter().enumerate() {
+        name += if index == 0 {
+            FIRST_VALUES
+        } else {
+            FURTHER_VALUES
+        };
+        name += &manifests::display_name(file);
+    }
+    name
+}
+
+/// The directory and the values files in the name of an environment.
+pub(super) fn inputs_of(name: &str) -> (&str, Vec<&str>) {
+    match name.split_once(FIRST_VALUES) {
+        Some((directory, values)) => (directory, values.split(FURTHER_VALUES).collect()),
+        None => (name, Vec::new()),
     }
 }
 
@@ -74,7 +137,7 @@ fn key(found: &LocatedFinding) -> FindingKey {
     )
 }
 
-fn directory_of(place: &SourceLocation) -> &str {
+pub(super) fn directory_of(place: &SourceLocation) -> &str {
     Path::new(&*place.file)
         .parent()
         .and_then(Path::to_str)

@@ -6,9 +6,12 @@
 
 mod entries;
 mod environments;
+mod limits;
+mod scope;
 mod stored;
 
 pub use entries::{Baseline, BaselineEntry, BaselineLock, VERSION};
 pub(crate) use entries::{SOURCE_CODE, is_about_source_lock};
 pub use environments::Environments;
+pub(crate) use environments::chart_environment;
 pub use stored::StoredBaseline;

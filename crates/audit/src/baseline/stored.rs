@@ -1,23 +1,19 @@
-//! The format of the baseline file, and the rule that an entry counts only in its own environment.
+//! The format of the baseline file.
 //!
 //! The file is kept in version control, so it omits line numbers and messages to stay stable.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path,
     sync::Arc,
 };
 
-use fencedlock_catalog::findings::{
-    Severity,
-    object::{FindingExemption, LocatedFinding},
-};
+use fencedlock_catalog::findings::{Severity, object::LocatedFinding};
 use k8s_openapi::jiff::civil::Date;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{
     entries::{Baseline, BaselineEntry, BaselineLock, is_recorded},
-    environments::Environments,
+    environments::{Environments, directory_of},
 };
 
 /// A [`Baseline`] with the scope of the audit that wrote it.
@@ -30,19 +26,20 @@ pub struct StoredBaseline {
     /// The audited paths. Recorded only with a critical lock, which an audit of fewer paths may not see.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) paths: Vec<String>,
-    /// All environments, including those without a finding.
+    /// All environments, including those without a finding. A folder of plain manifests is listed only if another
+    /// defines the same object.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    environments: BTreeSet<String>,
+    pub(super) environments: BTreeSet<String>,
     #[serde(default)]
     locks: BTreeMap<String, BaselineLock>,
     #[serde(default)]
-    findings: BTreeSet<StoredEntry>,
+    pub(super) findings: BTreeSet<StoredEntry>,
 }
 
 /// A [`BaselineEntry`] with its environment.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an entry of a baseline")]
-struct StoredEntry {
+pub(super) struct StoredEntry {
     rule: String,
     object: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -51,7 +48,19 @@ struct StoredEntry {
     severity: Option<Severity>,
     /// If absent, the entry counts in every environment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    environment: Option<String>,
+    pub(super) environment: Option<String>,
+    /// Present if the manifest has the finding even before another folder renders it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) base: Option<Base>,
+}
+
+/// The manifest of a rendered object.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "the base of an entry")]
+pub(super) struct Base {
+    pub(super) directory: String,
+    /// The object before it got a namespace, a prefix or a suffix.
+    pub(super) object: String,
 }
 
 impl StoredEntry {
@@ -62,10 +71,11 @@ impl StoredEntry {
             about: entry.about,
             severity: entry.severity,
             environment: environment.map(str::to_owned),
+            base: None,
         }
     }
 
-    fn without_environment(&self) -> BaselineEntry {
+    pub(super) fn without_environment(&self) -> BaselineEntry {
         BaselineEntry {
             rule: self.rule.clone(),
             object: self.object.clone(),
@@ -107,14 +117,24 @@ impl StoredBaseline {
 
         for found in findings.iter().filter(|found| is_recorded(found)) {
             let entry = BaselineEntry::from_finding(found);
-            let mut names = environments.of(found);
-            names.retain(|name| environments.names.contains(*name));
+            let names = environments.of(found);
+            let written = environments.as_written(found);
+            let base = environments.has_unrendered(&written).then(|| Base {
+                directory: directory_of(&found.place).to_owned(),
+                object: written.object,
+            });
 
             if names.is_empty() {
                 entries.insert(StoredEntry::new(entry.clone(), None));
             }
             for name in names {
-                entries.insert(StoredEntry::new(entry.clone(), Some(name)));
+                let base = base
+                    .clone()
+                    .filter(|base| base.directory != name || base.object != entry.object);
+                entries.insert(StoredEntry {
+                    base,
+                    ..StoredEntry::new(entry.clone(), Some(name))
+                });
             }
         }
 
@@ -137,69 +157,28 @@ impl StoredBaseline {
         stored
     }
 
-    /// Makes the findings count again that were excused only by the entries of other environments.
-    pub fn limit_to_environments(&self, findings: &mut [LocatedFinding], current: &Environments) {
-        for found in findings {
-            if found.excused == Some(FindingExemption::Known) && !self.accepts(found, current) {
-                found.excused = None;
-            }
-        }
-    }
-
-    /// Whether each environment of an excused finding has an entry for it.
-    fn accepts(&self, found: &LocatedFinding, current: &Environments) -> bool {
-        let wanted = BaselineEntry::from_finding(found);
+    /// The entries with the same rule, object and subject as `wanted`.
+    pub(super) fn entries_about(
+        &self,
+        wanted: &BaselineEntry,
+    ) -> impl Iterator<Item = &StoredEntry> {
         let first = StoredEntry::new(wanted.without_severity(), None);
-        let mut entries: Vec<_> = self
-            .findings
+        self.findings
             .range(first..)
-            .take_while(|entry| entry.without_environment().has_same_subject(&wanted))
-            .collect();
-
-        // An entry without an environment, or one for the object as it is written, counts everywhere.
-        if entries.iter().all(|entry| entry.environment.is_none()) {
-            return true;
-        }
-
-        entries.retain(|entry| entry.without_environment().covers(&wanted));
-
-        current.of(found).into_iter().all(|name| {
-            entries
-                .iter()
-                .any(|entry| self.counts_in(entry, name, current))
-        })
+            .take_while(|entry| entry.without_environment().has_same_subject(wanted))
     }
 
-    /// Whether an entry counts in the environment `name` of the current audit.
-    fn counts_in(&self, entry: &StoredEntry, name: &str, current: &Environments) -> bool {
-        let Some(environment) = &entry.environment else {
-            return true;
-        };
+    /// All recorded environments and directories.
+    pub(super) fn names(&self) -> BTreeSet<&str> {
+        let of_entries = self.findings.iter().flat_map(|entry| {
+            let base = entry.base.iter().map(|base| &base.directory);
+            entry.environment.iter().chain(base)
+        });
 
-        match self.recorded_name(name, current) {
-            Some(recorded) => recorded == environment,
-            // An unknown environment that appears without the entry's own is that one under a new name, or its
-            // base. One that appears beside it is new.
-            None => !current
-                .names
-                .iter()
-                .any(|other| self.recorded_name(other, current) == Some(environment.as_str())),
-        }
-    }
-
-    /// The name under which a current environment is recorded. It differs at its start if the audit runs in
-    /// another directory.
-    fn recorded_name(&self, name: &str, current: &Environments) -> Option<&str> {
-        if let Some(recorded) = self.environments.get(name) {
-            return Some(recorded);
-        }
-
-        let name = Path::new(name);
         self.environments
             .iter()
-            .filter(|recorded| !current.names.contains(*recorded))
-            .filter(|recorded| name.ends_with(recorded) || Path::new(recorded).ends_with(name))
-            .max_by_key(|recorded| recorded.len())
+            .chain(of_entries)
             .map(String::as_str)
+            .collect()
     }
 }

@@ -23,6 +23,7 @@ use crate::{
         read::AuditItem,
         survey::{Unread, UnreadKind},
     },
+    baseline::chart_environment,
     inventory::Release,
     manifests,
     manifests::{ParseProblem, Parsed},
@@ -73,14 +74,8 @@ pub(crate) fn render(
         extracted.report(place.file, 1, unrendered::chart(reason));
     }
 
-    let mut name = directory_name(&settings.path).to_string();
-    for (index, file) in settings.values.iter().enumerate() {
-        name += if index == 0 { " with " } else { " and " };
-        name += &manifests::display_name(file);
-    }
-
     Some(Rendered {
-        name: name.into(),
+        name: chart_environment(&directory_name(&settings.path), &settings.values).into(),
         built: outcome.ok().map(|()| UnreadKind::Chart),
         extracted,
         files: Vec::new(),
