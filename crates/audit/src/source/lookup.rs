@@ -12,7 +12,7 @@ use super::{
     label::MAX_OCCURRENCES,
     lexer::{SourceText, is_word},
     names,
-    syntax::{LazyRegex, compile, lossy},
+    syntax::{LazyRegex, compile, is_match, lossy},
     template::has_identifier,
 };
 
@@ -170,6 +170,28 @@ impl SourceText<'_> {
             .collect()
     }
 
+    /// Whether an import introduces `name` for something that has another name.
+    fn renames_to(&self, name: &str) -> bool {
+        static IMPORT: LazyRegex =
+            LazyLock::new(|| compile(r"\A\s*(?:import|from|(?:pub )?use)\b"));
+
+        let is_import = |line: Range<usize>| is_match(&IMPORT, &self.bare[line]);
+        let mut aliases = self
+            .occurrences(name.as_bytes())
+            .take(MAX_OCCURRENCES)
+            .filter(|at| self.bare[..*at].ends_with(b" as "));
+
+        aliases.any(|at| {
+            let original = self.text(self.word_before(at - " as ".len()));
+            // In `import * as keys from './keys'`, the original name follows.
+            let rest = self.text(at + name.len()..self.line_end(at));
+            let is_same = original == name
+                || original.is_empty() && normalized(&rest).contains(&normalized(name));
+
+            !is_same && self.enclosing_lines(at).any(is_import)
+        })
+    }
+
     /// Whether the line at `at`, or one that encloses it, has a name.
     fn is_within(&self, at: usize, name: &str) -> bool {
         self.enclosing_lines(at)
@@ -241,13 +263,20 @@ impl Codebase<'_> {
             return Vec::new();
         }
 
+        // These objects are not named after a file.
+        let is_setting = matches!(qualifier, Some("settings" | "config"));
+        // What other files define under the name of an alias is something else.
+        if !is_setting && !is_member && user.renames_to(qualifier.unwrap_or(name)) {
+            return Vec::new();
+        }
+
         let is_meant = |other: FileId, found: usize| {
             let text = self.text(other);
             match (*qualifier, text.scope(found).owner) {
-                // These objects are not named after a file.
-                (Some("settings" | "config"), _) | (None, None) => true,
+                (None, None) => true,
                 (Some(qualifier), owner) => {
-                    text.is_within(found, qualifier)
+                    is_setting
+                        || text.is_within(found, qualifier)
                         || normalized(self.module(other)) == normalized(qualifier)
                         || owner.is_some_and(|owner| normalized(&owner) == normalized(qualifier))
                 }
