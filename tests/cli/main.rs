@@ -12,6 +12,7 @@
 )]
 
 mod compat;
+mod constants;
 mod environments;
 mod fencing_off;
 mod gate;

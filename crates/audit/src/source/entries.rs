@@ -41,22 +41,10 @@ impl<'a> LockIndex<'a> {
 
         for site in sites {
             index.identities.insert(&site.id);
-            let store = &site.api.store;
-            let aliases = match &site.subject {
-                Subject::Name(_) => site
-                    .name
-                    .iter()
-                    .flat_map(|name| [name.clone(), tidy(name)])
-                    .map(|name| identity::named(store, &name))
-                    .collect(),
-                Subject::Function { name, file, .. } => {
-                    let files = identity::suffixes(file).map(Some).chain([None]);
-                    files
-                        .map(|file| identity::of_function(store, file, name))
-                        .collect::<Vec<_>>()
-                }
-            };
-            for alias in aliases {
+
+            let alternative = site.alternative.iter().map(|other| &other.subject);
+            let subjects = alternative.chain([&site.subject]);
+            for alias in subjects.flat_map(|subject| aliases(site, subject)) {
                 index.aliases.entry(alias).or_default().insert(&site.id);
             }
 
@@ -119,6 +107,25 @@ impl<'a> LockIndex<'a> {
         }
 
         sites.into_iter().map(|site| site.id.as_str()).collect()
+    }
+}
+
+/// The identities that a site can have with a subject.
+fn aliases(site: &LockSite, subject: &Subject) -> Vec<String> {
+    let store = &site.api.store;
+    match subject {
+        Subject::Name(shape) => site
+            .name
+            .iter()
+            .flat_map(|name| [name.clone(), tidy(name), shape.clone()])
+            .map(|name| identity::named(store, &name))
+            .collect(),
+        Subject::Function { name, file, .. } => {
+            let files = identity::suffixes(file).map(Some).chain([None]);
+            files
+                .map(|file| identity::of_function(store, file, name))
+                .collect()
+        }
     }
 }
 

@@ -10,6 +10,8 @@ use std::{
 
 use fencedlock_core::util::{digest, text::shorten};
 
+use super::codebase::FileId;
+
 /// The maximum length of a name in an identity. A longer one ends with a digest.
 const MAX_NAME_LEN: usize = 160;
 
@@ -25,6 +27,16 @@ pub(super) enum Subject {
         /// Tells the locks with this name in one file apart.
         key: String,
     },
+}
+
+/// The other subject of a lock whose name has unresolved constants. Its function identifies such a lock while the
+/// same name also occurs with other constants.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Alternative {
+    /// The subject that is not in use.
+    pub(super) subject: Subject,
+    /// The file and offset of each constant.
+    pub(super) constants: BTreeSet<(FileId, usize)>,
 }
 
 /// The identity of a lock with a name: `Redis:order:{}`.

@@ -326,6 +326,29 @@ impl Codebase<'_> {
         values
     }
 
+    /// The place that tells a constant from others with its name: its only definition, or else the start of the
+    /// file that uses it. A qualifier does that by itself, unless it is an alias.
+    pub(super) fn place_of_constant(
+        &self,
+        file: FileId,
+        at: usize,
+        path: &str,
+    ) -> Option<(FileId, usize)> {
+        let reference = Reference::parse(path)?;
+        if let Some(value) = self.own_values(file, at, &reference).first() {
+            return Some((file, value.start));
+        }
+        if let [(other, value)] = &self.other_values(file, at, &reference)[..] {
+            return Some((*other, value.start));
+        }
+
+        let is_local = reference.qualifier.map_or_else(
+            || self.mentions(file, reference.name),
+            |qualifier| self.text(file).renames_to(qualifier),
+        );
+        is_local.then_some((file, 0))
+    }
+
     /// Whether `file` is in the folder of `other`, or names that folder, as an import does.
     fn uses_package_of(&self, file: FileId, other: FileId) -> bool {
         let folder = Path::new(&*self.files[other].name)

@@ -15,7 +15,7 @@ use super::{
     api::LockApi,
     clients::{ProjectClients, StoreClients},
     fencing::Fenceable,
-    identity::Subject,
+    identity::{Alternative, Subject},
     possible::PossibleLock,
 };
 
@@ -64,6 +64,7 @@ pub struct LockSite {
     /// The identity of its lock, such as `Redis:order:{}`. All sites of a lock have the same one.
     pub id: String,
     pub(super) subject: Subject,
+    pub(super) alternative: Option<Alternative>,
     /// The project's function through which the library is called.
     pub wrapper: Option<String>,
     /// The lock's name, with the parts that are only known at run time in braces.

@@ -2,7 +2,7 @@
 
 use std::{
     cell::{OnceCell, RefCell},
-    collections::HashMap,
+    collections::{BTreeSet, HashMap, HashSet},
     path::Path,
 };
 
@@ -15,7 +15,7 @@ use super::{
     expiry::Expiry,
     faults::Faults,
     helpers::CallKind,
-    identity::{self, Subject},
+    identity::{self, Alternative, Subject},
     site::{CallReference, LockSite},
 };
 
@@ -50,6 +50,8 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
     /// Gives each site its identity, and orders them by place and identity.
     pub(super) fn identify(sites: &mut [LockSite]) {
         sites.sort_by(|one, other| one.place.cmp(&other.place));
+        separate_namesakes(sites);
+
         let subjects: Vec<_> = sites
             .iter()
             .map(|site| (&*site.api.store, &site.subject))
@@ -81,6 +83,8 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         let origin = chain(self.calls, id).skip(1).filter(chooses).last();
         let library = &self.calls[chain(self.calls, id).last().unwrap_or(id)];
 
+        let has_name = call.name.is_resolved() && !call.has_open_name && call.kind != CallKind::Job;
+
         LockSite {
             place: SourceLocation {
                 file: own.file.clone(),
@@ -90,8 +94,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             language: text.language,
             api: call.api.clone(),
             id: String::new(),
-            subject: if call.name.is_resolved() && !call.has_open_name && call.kind != CallKind::Job
-            {
+            subject: if has_name {
                 Subject::Name(call.name.shape())
             } else {
                 // A helper whose key comes from a field serves each of its objects' locks.
@@ -100,6 +103,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
                 let builder = origin.map(|id| &self.calls[id]).filter(builds_it);
                 self.function_of(builder.unwrap_or(call))
             },
+            alternative: has_name.then(|| self.alternative(id)).flatten(),
             wrapper: call
                 .reaches
                 .first()
@@ -124,10 +128,30 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         names
             .map(|name| LockSite {
                 subject: Subject::Name(name.shape()),
+                alternative: None,
                 name: name.show(),
                 ..self.describe(id)
             })
             .collect()
+    }
+
+    /// The function of a call, if its name has unresolved constants.
+    fn alternative(&self, id: CallId) -> Option<Alternative> {
+        // A constant belongs to the innermost call that has it.
+        let mut users = HashMap::new();
+        for call in chain(self.calls, id).map(|id| &self.calls[id]) {
+            users.extend(call.name.constants().map(|path| (path, call)));
+        }
+
+        let constants: BTreeSet<_> = users
+            .into_iter()
+            .filter_map(|(path, call)| self.codebase.place_of_constant(call.file, call.end, path))
+            .collect();
+
+        (!constants.is_empty()).then(|| Alternative {
+            subject: self.function_of(&self.calls[id]),
+            constants,
+        })
     }
 
     fn reference(&self, id: CallId) -> CallReference {
@@ -219,5 +243,33 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
 
     fn imports(&self, file: FileId) -> StoreClients {
         *self.imports[file].get_or_init(|| StoreClients::in_source(&self.codebase.files[file].text))
+    }
+}
+
+/// Identifies locks by their functions if they have the same name, but with different constants.
+fn separate_namesakes(sites: &mut [LockSite]) {
+    let identity = |site: &LockSite| match &site.subject {
+        Subject::Name(name) => Some(identity::named(&site.api.store, name)),
+        Subject::Function { .. } => None,
+    };
+
+    let mut meanings: HashMap<_, HashSet<_>> = HashMap::new();
+    for site in &*sites {
+        if let Some(alternative) = &site.alternative {
+            let constants = alternative.constants.clone();
+            meanings
+                .entry(identity(site))
+                .or_default()
+                .insert(constants);
+        }
+    }
+
+    for site in sites {
+        let is_shared = meanings
+            .get(&identity(site))
+            .is_some_and(|all| all.len() > 1);
+        if is_shared && let Some(alternative) = &mut site.alternative {
+            std::mem::swap(&mut site.subject, &mut alternative.subject);
+        }
     }
 }

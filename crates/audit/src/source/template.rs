@@ -109,6 +109,15 @@ impl NameTemplate {
         })
     }
 
+    /// The code of each constant whose value is not known.
+    pub(super) fn constants(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|part| match part {
+            Part::Constant(path) => Some(path.as_str()),
+            Part::Variable { source, .. } if is_constant(source) => Some(source.as_str()),
+            Part::Variable { .. } | Part::Text(_) => None,
+        })
+    }
+
     pub(super) fn depends_on(&self, parameter: &str) -> bool {
         self.sources()
             .any(|source| has_identifier(source, parameter))
