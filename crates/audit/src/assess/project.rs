@@ -27,7 +27,7 @@ use super::{
     verdicts::{Assessment, EvaluatedLock, record_findings},
 };
 use crate::{
-    baseline::{BaselineEntry, Environments},
+    baseline::{BaselineEntry, Environments, finding_key, subject},
     init_command::finding_with_command,
     inventory::{Inventory, scaffold},
 };
@@ -273,9 +273,8 @@ fn evaluate_each(
             if is_foreign.contains(&found.object) {
                 context_findings.push(found);
             } else {
-                let key = (subject(&found), found.finding.message.clone());
                 findings
-                    .entry(key)
+                    .entry(finding_key(&found))
                     .or_insert_with(|| (found, Vec::new()))
                     .1
                     .push(environment.name.as_deref());
@@ -325,15 +324,6 @@ fn identities(environment: &Environment) -> impl Iterator<Item = &ObjectId> {
         .items
         .iter()
         .filter_map(|item| Some(item.identity()?.0))
-}
-
-fn subject(found: &LocatedFinding) -> (SourceLocation, ObjectId, &'static str, String) {
-    (
-        found.place.clone(),
-        found.object.clone(),
-        found.finding.rule.id,
-        found.finding.about.clone(),
-    )
 }
 
 fn with_environments(mut found: LocatedFinding, names: &[Option<&str>]) -> LocatedFinding {

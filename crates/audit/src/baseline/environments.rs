@@ -15,8 +15,12 @@ use crate::manifests;
 const FIRST_VALUES: &str = " with ";
 const FURTHER_VALUES: &str = " and ";
 
-/// Identifies a finding among those of one audit. Its severity is left out, because the settings change it.
-type FindingKey = (SourceLocation, ObjectId, &'static str, String, String);
+/// What a finding is about: its location, object, rule and detail.
+type Subject = (SourceLocation, ObjectId, &'static str, String);
+
+/// Identifies a finding among those of one audit by its subject and message. Its severity is left out, because the
+/// settings change it.
+type FindingKey = (Subject, String);
 
 /// The places in which one object can be deployed in different ways: overlays, charts with their values, hidden
 /// directories, and directories of plain manifests that define the same object. A cluster has none.
@@ -59,7 +63,7 @@ impl Environments {
             .iter()
             .map(|name| name.unwrap_or(directory).to_owned());
 
-        self.of_findings.insert(key(found), names.collect());
+        self.of_findings.insert(finding_key(found), names.collect());
     }
 
     /// Records each finding's object as it is written, and the findings of the manifests without any rendering.
@@ -98,7 +102,7 @@ impl Environments {
             return Vec::new();
         }
 
-        match self.of_findings.get(&key(found)) {
+        match self.of_findings.get(&finding_key(found)) {
             Some(names) => names.iter().map(String::as_str).collect(),
             None => vec![directory_of(&found.place)],
         }
@@ -127,13 +131,16 @@ pub(super) fn inputs_of(name: &str) -> (&str, Vec<&str>) {
     }
 }
 
-fn key(found: &LocatedFinding) -> FindingKey {
+pub(crate) fn finding_key(found: &LocatedFinding) -> FindingKey {
+    (subject(found), found.finding.message.clone())
+}
+
+pub(crate) fn subject(found: &LocatedFinding) -> Subject {
     (
         found.place.clone(),
         found.object.clone(),
         found.finding.rule.id,
         found.finding.about.clone(),
-        found.finding.message.clone(),
     )
 }
 

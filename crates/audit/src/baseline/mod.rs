@@ -13,5 +13,5 @@ mod stored;
 pub use entries::{Baseline, BaselineEntry, BaselineLock, VERSION};
 pub(crate) use entries::{SOURCE_CODE, is_about_source_lock};
 pub use environments::Environments;
-pub(crate) use environments::chart_environment;
+pub(crate) use environments::{chart_environment, finding_key, subject};
 pub use stored::StoredBaseline;
