@@ -85,6 +85,7 @@ fn a_prefix_with_the_same_unresolved_constant_is_the_same_lock() {
             "JOB = os.environ['JOB']\n",
             job("from names import JOB", "NAME", "'job:' + JOB"),
         ),
+        ("", job("from vendor import JOB", "NAME", "'job:' + JOB")),
         (
             helper,
             "from names import job_lock\n\ndef NAME():\n    with job_lock():\n        work()\n"

@@ -10,7 +10,7 @@ use std::{
 
 use fencedlock_core::util::{digest, text::shorten};
 
-use super::codebase::FileId;
+use super::lookup::Origin;
 
 /// The maximum length of a name in an identity. A longer one ends with a digest.
 const MAX_NAME_LEN: usize = 160;
@@ -35,8 +35,8 @@ pub(super) enum Subject {
 pub(super) struct Alternative {
     /// The subject that is not in use.
     pub(super) subject: Subject,
-    /// The file and offset of each constant.
-    pub(super) constants: BTreeSet<(FileId, usize)>,
+    /// The origin of each constant.
+    pub(super) constants: BTreeSet<Origin>,
 }
 
 /// The identity of a lock with a name: `Redis:order:{}`.

@@ -54,6 +54,17 @@ impl<'a> Reference<'a> {
     }
 }
 
+/// What tells an unresolved constant from others with its name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Origin {
+    /// The file and offset of its only definition.
+    Definition(FileId, usize),
+    /// The module from which it is imported, followed by its name.
+    Import(String),
+    /// The file that uses it, if nothing else is known.
+    User(FileId),
+}
+
 fn is_capitalized(word: &str) -> bool {
     word.starts_with(|c: char| c.is_ascii_uppercase())
 }
@@ -168,6 +179,19 @@ impl SourceText<'_> {
             .take_while(is_in_class)
             .filter_map(value)
             .collect()
+    }
+
+    /// The full path of a name that is imported from a module, unless that is relative to the file.
+    fn import_of(&self, name: &str) -> Option<String> {
+        static MODULE: LazyRegex = LazyLock::new(|| {
+            compile(r#"\A\s*(?:from |import static |import .* from ["'])([\w@][\w@./-]*)"#)
+        });
+
+        let first = self.occurrences(name.as_bytes()).next()?;
+        self.enclosing_lines(first).find_map(|line| {
+            let module = MODULE.as_ref()?.captures(&self.code[line])?.get(1)?;
+            Some(format!("{} {name}", lossy(module.as_bytes())))
+        })
     }
 
     /// Whether an import introduces `name` for something that has another name.
@@ -326,27 +350,24 @@ impl Codebase<'_> {
         values
     }
 
-    /// The place that tells a constant from others with its name: its only definition, or else the start of the
-    /// file that uses it. A qualifier does that by itself, unless it is an alias.
-    pub(super) fn place_of_constant(
-        &self,
-        file: FileId,
-        at: usize,
-        path: &str,
-    ) -> Option<(FileId, usize)> {
-        let reference = Reference::parse(path)?;
+    /// The origin of a constant. A qualifier needs none to tell it from others, unless that is an alias.
+    pub(super) fn origin_of(&self, file: FileId, at: usize, path: &str) -> Option<Origin> {
+        let (text, reference) = (self.text(file), Reference::parse(path)?);
         if let Some(value) = self.own_values(file, at, &reference).first() {
-            return Some((file, value.start));
+            return Some(Origin::Definition(file, value.start));
         }
         if let [(other, value)] = &self.other_values(file, at, &reference)[..] {
-            return Some((*other, value.start));
+            return Some(Origin::Definition(*other, value.start));
+        }
+        if text.renames_to(reference.qualifier.unwrap_or(reference.name)) {
+            return Some(Origin::User(file));
         }
 
-        let is_local = reference.qualifier.map_or_else(
-            || self.mentions(file, reference.name),
-            |qualifier| self.text(file).renames_to(qualifier),
-        );
-        is_local.then_some((file, 0))
+        let is_local = reference.qualifier.is_none() && self.mentions(file, reference.name);
+        is_local.then(|| {
+            text.import_of(reference.name)
+                .map_or(Origin::User(file), Origin::Import)
+        })
     }
 
     /// Whether `file` is in the folder of `other`, or names that folder, as an import does.

@@ -145,7 +145,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
 
         let constants: BTreeSet<_> = users
             .into_iter()
-            .filter_map(|(path, call)| self.codebase.place_of_constant(call.file, call.end, path))
+            .filter_map(|(path, call)| self.codebase.origin_of(call.file, call.end, path))
             .collect();
 
         (!constants.is_empty()).then(|| Alternative {
