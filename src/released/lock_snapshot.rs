@@ -201,6 +201,7 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         reservation: observed.reservation.clone(),
         remembered: observed.remembered,
         fences: observed.fences.clone(),
+        untrusted_fences: Vec::new(),
         unreadable_fences: unread.collect(),
         activations: activations.collect(),
         freshness: observed.freshness,
@@ -218,7 +219,7 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         until,
         needs,
         ..
-    } = internal::decide(&observed, false, None);
+    } = internal::decide(&observed, &internal::LockContext::default());
 
     LockDecision {
         status,

@@ -21,5 +21,5 @@ mod terms;
 
 pub use lock::{LockDecision, RequiredRead, decide};
 pub use observed::{
-    BoundaryEntry, BoundaryEntryState, Freshness, LockSnapshot, UnreadFence, holder,
+    BoundaryEntry, BoundaryEntryState, Freshness, LockContext, LockSnapshot, UnreadFence, holder,
 };

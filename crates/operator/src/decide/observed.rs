@@ -7,7 +7,8 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        FencedLock, ReceiverCheck, WriteBoundary, WriteBoundarySpec, kinds::WriteBoundarySpecExt,
+        FencedLock, Problem, ReceiverCheck, WriteBoundary, WriteBoundarySpec,
+        kinds::WriteBoundarySpecExt,
     },
     epoch::{
         Epoch, Holder,
@@ -126,9 +127,9 @@ pub struct LockSnapshot {
     pub older: Option<String>,
     /// The Lease.
     pub lease: LeaseRead,
-    /// The holder's pod.
+    /// The owner's pod.
     pub pod: PodRead,
-    /// The uids of the pods that exist in the holders' namespace, or `None` if they were not listed.
+    /// The uids of the pods that exist in the workers' namespace, or `None` if they were not listed.
     pub living: Option<BTreeSet<String>>,
     /// The lock's boundaries, starting with those in `spec.writeBoundaries`.
     pub boundaries: Vec<BoundaryEntry>,
@@ -143,6 +144,8 @@ pub struct LockSnapshot {
     pub remembered: Option<Epoch>,
     /// The fences behind guards that the operator installed or proved. The next epoch must exceed them.
     pub fences: Vec<TrustedFence>,
+    /// The fences behind other guards. They show only whether an activation is worth repeating.
+    pub untrusted_fences: Vec<TrustedFence>,
     /// Boundaries whose fences are not known, by their names.
     pub unreadable_fences: BTreeMap<String, UnreadFence>,
     /// The activation state of the recorded grant, by boundary name.
@@ -155,6 +158,19 @@ pub struct LockSnapshot {
     pub fences_read: bool,
     /// The time of the observation.
     pub now: Timestamp,
+}
+
+/// The inputs to a decision that cost no request. They are read from memory directly before each decision.
+#[derive(Clone, Debug, Default)]
+pub struct LockContext {
+    /// Whether the Lease was not renewed for longer than it lasts.
+    pub has_lapsed: bool,
+    /// The last renewal in the recorded grant's term, if that term was seen to end.
+    pub last_renewal: Option<Timestamp>,
+    /// The problems that the lock's boundaries report.
+    pub boundary_problems: Vec<Problem>,
+    /// The names of the lock's present and recorded boundaries that have `deletionPolicy: Open`.
+    pub opened_on_deletion: BTreeSet<String>,
 }
 
 /// The source of a decision's inputs: the cache or the API server.

@@ -154,6 +154,7 @@ pub(crate) async fn read_boundaries(
     let lookup = |boundary: &str| state(shard, &observed.lock, found.get(boundary).cloned());
     observed.boundaries = boundary_entries(&observed.lock, referring, lookup);
     observed.boundaries_unread = None;
+    observed.is_list_refused = false;
 
     let owner = observed.lock.status.as_ref().and_then(owner);
     observed.activations = owner.map_or_else(BTreeMap::new, |owner| {

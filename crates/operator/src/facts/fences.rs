@@ -7,8 +7,7 @@ use std::{
 };
 
 use fencedlock_core::{api::WriteBoundary, epoch::mint::TrustedFence};
-use fencedlock_rules::conditions::ActivationState;
-use fencedlock_store::{Backend, Observation, Owner, fence::owner};
+use fencedlock_store::{Backend, Observation};
 
 use crate::{
     decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, UnreadFence},
@@ -20,7 +19,7 @@ use crate::{
     },
 };
 
-fn trusted(name: &str, fence: &fencedlock_store::Fence) -> TrustedFence {
+fn named(name: &str, fence: &fencedlock_store::Fence) -> TrustedFence {
     let (epoch, holder) = fence.owner();
     TrustedFence {
         boundary: name.to_owned(),
@@ -133,7 +132,6 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
     let boundaries = start_reads(shard, &lock, &observed.boundaries);
     wait_for_reads(shard, &lock, &boundaries).await;
 
-    let owner = observed.lock.status.as_ref().and_then(owner);
     for (name, object, _) in boundaries {
         let observation = match observation(shard, &object) {
             Ok(observation) => observation,
@@ -143,24 +141,12 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
             }
         };
 
-        let fence = observation.fence.map(|fence| trusted(&name, &fence));
-        let is_ahead = |owner: &Owner| {
-            fence
-                .as_ref()
-                .is_some_and(|f| f.shuts_out(owner.epoch, owner.holder()))
+        let fences = if observation.trusted {
+            &mut observed.fences
+        } else {
+            &mut observed.untrusted_fences
         };
-        if matches!(
-            observed.activations.get(&name),
-            Some(ActivationState::Superseded(_))
-        ) && !owner.as_ref().is_some_and(is_ahead)
-        {
-            // The fence is no longer ahead of the owner, so retry the activation.
-            shard.jobs.activations.forget(&key_of(&*object));
-        }
-
-        observed
-            .fences
-            .extend(fence.filter(|_| observation.trusted));
+        fences.extend(observation.fence.map(|fence| named(&name, &fence)));
     }
 
     observed.fences_read = true;
@@ -253,7 +239,7 @@ pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl Fn(JobEvent) +
 mod tests {
     use fencedlock_memory::{Behaviour, Memory};
     use fencedlock_store::{
-        ExamineRequest, Handover, QueuedExamination, QueuedFenceRead, StoreError, Urgency,
+        ExamineRequest, Handover, Owner, QueuedExamination, QueuedFenceRead, StoreError, Urgency,
     };
     use futures::{FutureExt, future::BoxFuture};
 

@@ -1,20 +1,21 @@
 //! Gathers the inputs to a decision about one lock. They come from the caches, except that minting requires
 //! uncached reads (docs/development/design.md, Terms). See [`Freshness`].
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
-use fencedlock_core::api::FencedLock;
+use fencedlock_core::api::{DeletionPolicy, FencedLock};
 use fencedlock_store::fence::owner;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, ResourceExt};
 
 use super::{
     boundaries::{activation_states, cached_boundaries, fenced_account},
-    lease::read_lease,
+    lease::{last_renewal, read_lease},
     pod::{existing_pod_uids, read_pod},
+    problems,
 };
 use crate::{
-    decide::{Freshness, LockSnapshot},
+    decide::{Freshness, LockContext, LockSnapshot},
     error::{ApiRequest, Error},
     objects::key::{ObjectKey, key_of},
     shard::Shard,
@@ -85,6 +86,7 @@ pub(crate) async fn gather(
         boundaries_fresh: false,
         fences_read: false,
         fences: Vec::new(),
+        untrusted_fences: Vec::new(),
         unreadable_fences: BTreeMap::new(),
         lease,
         pod,
@@ -95,6 +97,36 @@ pub(crate) async fn gather(
         reservation,
         activations,
         lock,
+    })
+}
+
+/// Reads the remaining inputs to a decision from memory.
+pub(crate) fn context(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> LockContext {
+    let recorded = observed
+        .lock
+        .status
+        .iter()
+        .flat_map(|status| &status.boundaries);
+    let names = observed
+        .boundaries
+        .iter()
+        .map(|entry| &entry.name)
+        .chain(recorded.map(|entry| &entry.name));
+
+    LockContext {
+        has_lapsed: shard.caches.leases.has_lapsed(key, Instant::now()),
+        last_renewal: last_renewal(shard, observed),
+        boundary_problems: problems::of_boundaries(shard, key, observed),
+        opened_on_deletion: names
+            .filter(|name| opens_on_deletion(shard, &key.sibling(name)))
+            .cloned()
+            .collect(),
+    }
+}
+
+fn opens_on_deletion(shard: &Shard, boundary: &ObjectKey) -> bool {
+    shard.caches.boundaries.matches(boundary, |cached| {
+        cached.deletion_policy == Some(DeletionPolicy::Open)
     })
 }
 

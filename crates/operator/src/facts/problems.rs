@@ -3,25 +3,18 @@
 use std::time::Duration;
 
 use fencedlock_core::api::{
-    FencedLockStatus, Problem, ProblemExt, WriteBoundary, conditions::reason,
-    kinds::WriteBoundarySpecExt,
+    Problem, ProblemExt, WriteBoundary, conditions::reason, kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
-    SetupFault,
-    evidence::LockState,
-    problems,
-    problems::{LOCK_BOUNDS, predicted::StoreReading},
+    SetupFault, evidence::LockState, problems, problems::predicted::StoreReading,
     shared_writer::SharedWriter,
 };
 use fencedlock_store::OperatorIdentity;
 
 use crate::{
     decide::{
-        BoundaryEntry, BoundaryEntryState, LockSnapshot,
-        boundary::BoundarySnapshot,
-        installation::note_hidden_problems,
-        orphans,
-        problems::{ProblemFacts, dated},
+        BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary::BoundarySnapshot,
+        installation::note_hidden_problems, orphans, problems::ProblemFacts,
     },
     objects::key::{ObjectKey, key_of},
     shard::Shard,
@@ -146,12 +139,11 @@ fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Ve
     [mistyped].into_iter().chain(others).collect()
 }
 
-/// The problems that go with a lock's next `status`.
-pub(crate) fn of_lock(
+/// The problems that a lock's boundaries report.
+pub(super) fn of_boundaries(
     shard: &Shard,
     key: &ObjectKey,
     observed: &LockSnapshot,
-    status: &FencedLockStatus,
 ) -> Vec<Problem> {
     let present = observed
         .boundaries
@@ -165,8 +157,7 @@ pub(crate) fn of_lock(
         .iter()
         .flat_map(|entry| of_mistyped_lock(shard, key, entry));
 
-    let problems = problems::of_lock(&observed.lock, status, mistyped.chain(inherited).collect());
-    dated(problems::bounded(problems, LOCK_BOUNDS), observed.now)
+    mistyped.chain(inherited).collect()
 }
 
 /// The problems in the status of the lock's boundary `name`, unless that status is for an earlier generation.

@@ -8,8 +8,7 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        DeletionPolicy, Fenced, FencedLock, FencedLockStatus, GuardMode, Problem, ProblemExt,
-        Verdict,
+        Fenced, FencedLock, FencedLockStatus, Problem, ProblemExt, Verdict,
         conditions::{find, lock as on_lock, reason},
     },
     epoch::{
@@ -78,33 +77,27 @@ async fn reconcile_lock(
     let mut freshness = Freshness::Cached;
 
     if facts::lease::is_taken_over(shard, key, &lock) {
-        // A decision from the caches would only ask for these reads, after a request for the new holder's pod.
+        // A decision from the caches would only ask for these reads, after a request for the new owner's pod.
         let (boundaries, _) = facts::boundaries::cached_boundaries(shard, key, &lock).await;
         facts::fences::start_reads(shard, key, &boundaries);
         freshness = Freshness::LeaseRead;
     }
 
     for _ in 0..MAX_ATTEMPTS {
-        let Some((mut observed, mut decision)) =
-            gather_and_decide(shard, key, &lock, freshness).await?
+        let Some((observed, decision)) = gather_and_decide(shard, key, &lock, freshness).await?
         else {
             return Ok(None);
         };
+        if awaits_fence_for_same_holder(&observed, &decision) {
+            // The end of the fence read requeues the lock.
+            return Ok(None);
+        }
 
-        match apply(shard, key, &mut observed, &mut decision).await {
-            Ok(ApplyOutcome::AwaitingFence) => return Ok(None),
-            Ok(ApplyOutcome::Stored(recorded, deferred_for)) => {
-                shard.measure_grant(&recorded, decision.grant.began.is_some(), started);
-                shard
-                    .lock_queue
-                    .set_failing(key, is_failing(&recorded, &observed, &decision));
-
-                if activate(shard, &recorded, &observed, &decision) {
-                    lock = recorded;
-                    freshness = Freshness::Cached;
-                    continue;
-                }
-                return Ok(requeue_after(shard, &observed, &decision, deferred_for));
+        match apply(shard, key, observed, decision, started).await {
+            Ok(Next::Wait(requeue)) => return Ok(requeue),
+            Ok(Next::Continue(recorded)) => {
+                lock = recorded;
+                freshness = Freshness::Cached;
             }
             Err(Error::Conflict(_)) => {
                 freshness = Freshness::AllRead;
@@ -171,21 +164,9 @@ async fn gather_and_decide(
     Ok(Some((observed, decision)))
 }
 
-/// Runs the pure decision, and adds the status fields that describe the lock to users.
+/// Runs the pure decision on `observed` and the current contents of memory.
 fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> LockDecision {
-    let mut decision = crate::decide::decide(
-        observed,
-        shard.caches.leases.has_lapsed(key, Instant::now()),
-        facts::lease::last_renewal(shard, observed),
-    );
-
-    decision.additions.status.deletion_policy = deletion_policy(shard, key, &decision.status);
-    let (status, additions) = (&decision.status, &mut decision.additions.status);
-    additions.problems = facts::problems::of_lock(shard, key, observed, status);
-    additions.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
-    additions.fenced_as = fencedlock_rules::fenced::fenced_as(status).map(str::to_owned);
-
-    decision
+    crate::decide::decide(observed, &facts::lock::context(shard, key, observed))
 }
 
 /// Returns the decision if the lock's status already reports the fence that the next owner waits for. That decision
@@ -236,54 +217,73 @@ const fn has_failed(state: &ActivationState) -> bool {
     )
 }
 
-/// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
-fn deletion_policy(
-    shard: &Shard,
-    key: &ObjectKey,
-    status: &FencedLockStatus,
-) -> Option<DeletionPolicy> {
-    let policy = Some(DeletionPolicy::Open);
-    let mut enforcing = status
-        .boundaries
-        .iter()
-        .filter(|entry| entry.mode == Some(GuardMode::Enforce))
-        .peekable();
-    enforcing.peek()?;
-
-    let has_policy = |name| {
-        shard
-            .caches
-            .boundaries
-            .matches(&key.sibling(name), |cached| {
-                cached.deletion_policy == policy
-            })
-    };
-    policy.filter(|_| enforcing.all(|entry| has_policy(&entry.name)))
+/// What follows a decision that was applied.
+enum Next {
+    /// An activation has completed already, so this stored lock needs another decision.
+    Continue(Arc<FencedLock>),
+    /// Nothing is left to do until an event or this delay.
+    Wait(RequeueAfter),
 }
 
-/// The result of applying a decision.
-enum ApplyOutcome {
-    /// The stored lock. It has the decided status, unless the write was deferred for the given time to avoid
-    /// overwriting another replica.
-    Stored(Arc<FencedLock>, Option<Duration>),
-    /// Nothing was written. The end of a fence read requeues the lock.
-    AwaitingFence,
-}
-
-/// Applies a decision: writes the reservation, then the status, then the Events. If the reservation cannot be
-/// raised, decides again with that error and records the result.
+/// Applies a decision: writes the reservation, the status and the Events, and starts the activations. `started` is the
+/// start of the reconcile.
 async fn apply(
-    shard: &Shard,
+    shard: &Arc<Shard>,
     key: &ObjectKey,
-    observed: &mut LockSnapshot,
-    decision: &mut LockDecision,
-) -> Result<ApplyOutcome, Error> {
-    if awaits_fence_for_same_holder(observed, decision) {
-        return Ok(ApplyOutcome::AwaitingFence);
+    observed: LockSnapshot,
+    decision: LockDecision,
+    started: Instant,
+) -> Result<Next, Error> {
+    let (observed, decision) = match reserve_epochs(shard, key, &observed, &decision).await? {
+        Ok(()) => (observed, decision),
+        Err(why) => {
+            // The decision is void without its epochs. The failure is a new fact, which needs a decision of its own.
+            tracing::warn!(object = %key, %why, "could not reserve an epoch");
+            let observed = LockSnapshot {
+                reservation: Err(why),
+                ..observed
+            };
+            let decision = decide(shard, key, &observed);
+            (observed, decision)
+        }
+    };
+
+    let Stored { lock, deferred_for } = store(shard, key, &observed, &decision).await?;
+    shard.measure_grant(&lock, decision.grant.began.is_some(), started);
+    shard
+        .lock_queue
+        .set_failing(key, is_failing(&lock, &observed, &decision));
+
+    for boundary in &decision.obsolete_activations {
+        shard.jobs.activations.forget(&key.sibling(boundary));
+    }
+    if activate(shard, &lock, &observed, &decision) {
+        return Ok(Next::Continue(lock));
     }
 
-    reserve_epochs(shard, key, observed, decision).await?;
+    Ok(Next::Wait(requeue_after(
+        shard,
+        &observed,
+        &decision,
+        deferred_for,
+    )))
+}
 
+/// The lock as it is stored after a decision was applied.
+struct Stored {
+    /// It has the decided status, unless the write was deferred.
+    lock: Arc<FencedLock>,
+    /// The time for which the write was deferred, to avoid overwriting another replica.
+    deferred_for: Option<Duration>,
+}
+
+/// Writes the status and then the Events of a decision, unless that is unnecessary or has to wait.
+async fn store(
+    shard: &Shard,
+    key: &ObjectKey,
+    observed: &LockSnapshot,
+    decision: &LockDecision,
+) -> Result<Stored, Error> {
     let additions = &decision.additions;
     let before = observed.lock.status.clone().unwrap_or_default();
     // `validUntil` alone causes a write only if it is later, so that replicas do not overwrite each other.
@@ -305,7 +305,10 @@ async fn apply(
     });
 
     if before == decision.status && !has_new_additions {
-        return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), None));
+        return Ok(Stored {
+            lock: Arc::clone(&observed.lock),
+            deferred_for: None,
+        });
     }
 
     if let Some(wait) = shard.writers.recent_writes.delay_before_overwrite(
@@ -319,44 +322,41 @@ async fn apply(
             // that another replica wrote.
             return Err(Error::Conflict(format!("FencedLock {key}")));
         }
-        return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), Some(wait)));
+        return Ok(Stored {
+            lock: Arc::clone(&observed.lock),
+            deferred_for: Some(wait),
+        });
     }
 
     let recorded = record_status(shard, key, observed, decision, &before, display).await?;
-    Ok(ApplyOutcome::Stored(recorded, None))
+    Ok(Stored {
+        lock: recorded,
+        deferred_for: None,
+    })
 }
 
-/// Raises the reservation if the decision requires it. If that fails, replaces the decision with one that reports
-/// the failure. A conflict or a defect is returned as an error instead.
+/// Raises the reservation if the decision requires it. The inner error is one that the lock's status reports.
 async fn reserve_epochs(
     shard: &Shard,
     key: &ObjectKey,
-    observed: &mut LockSnapshot,
-    decision: &mut LockDecision,
-) -> Result<(), Error> {
+    observed: &LockSnapshot,
+    decision: &LockDecision,
+) -> Result<Result<(), ReservationError>, Error> {
     let Some(to) = &decision.reserve else {
-        return Ok(());
+        return Ok(Ok(()));
     };
 
     let read = observed.reservation.as_ref().ok().and_then(Option::as_ref);
-    match shard.writers.reservations.raise(key, read, to).await? {
-        Ok(written) => {
-            shard.metrics.reserved(written.used);
-            shard.writers.events.publish(
-                &*observed.lock,
-                events::reservation_usage_warning(&written.name, written.used)
-                    .into_iter()
-                    .collect(),
-            );
-        }
-        Err(why) => {
-            tracing::warn!(object = %key, %why, "could not reserve an epoch");
-            observed.reservation = Err(why);
-            *decision = decide(shard, key, observed);
-        }
-    }
+    let raised = shard.writers.reservations.raise(key, read, to).await?;
 
-    Ok(())
+    Ok(raised.map(|written| {
+        let warning = events::reservation_usage_warning(&written.name, written.used);
+        shard.metrics.reserved(written.used);
+        shard
+            .writers
+            .events
+            .publish(&*observed.lock, warning.into_iter().collect());
+    }))
 }
 
 /// Writes the decided status, updates what this process remembers about the lock, and publishes the Events.
@@ -402,7 +402,7 @@ async fn record_status(
     Ok(recorded)
 }
 
-/// Whether a fence read is in progress for a holder that still has the grant of its previous term
+/// Whether a fence read is in progress for an owner that still has the grant of its previous term
 /// (docs/development/design.md, Terms, rule 4).
 ///
 /// That grant is kept until the read ends and requeues the lock. It stores the count of consecutive rule 4

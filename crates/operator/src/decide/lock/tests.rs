@@ -22,7 +22,7 @@ mod service_account;
 
 /// The operator's decision while the Lease is being renewed.
 fn decision_for(observed: &LockSnapshot) -> LockDecision {
-    decide(observed, false, None)
+    decide(observed, &LockContext::default())
 }
 
 fn at(second: i64) -> Timestamp {
@@ -74,6 +74,7 @@ fn observed(class: &str, boundary: BoundaryEntry) -> LockSnapshot {
         reservation: Ok(None),
         remembered: None,
         fences: vec![],
+        untrusted_fences: vec![],
         unreadable_fences: BTreeMap::new(),
         activations: BTreeMap::new(),
         freshness: Freshness::Cached,

@@ -101,7 +101,11 @@ impl RestartingPod {
             lease(&Self::process(started), acquired),
         );
         snapshot.pod = pod("x", started.into());
-        let decision = decide(snapshot, false, Some(at(last_renewal)));
+        let context = LockContext {
+            last_renewal: Some(at(last_renewal)),
+            ..LockContext::default()
+        };
+        let decision = decide(snapshot, &context);
         *snapshot = recorded(snapshot.clone(), &decision);
         owner_at(snapshot, &decision.status, &snapshot.boundaries[0])
             .is_some_and(|owner| owner.holder.is_some())
