@@ -7,7 +7,7 @@ use std::sync::Arc;
 use fencedlock_core::{
     api,
     api::{
-        Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary,
+        Drill, Extended, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary,
         WriteBoundaryStatus,
         conditions::ConditionDraft,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
@@ -47,9 +47,7 @@ pub(crate) struct UnreportedResults {
 #[derive(Clone, Debug)]
 pub(crate) struct BoundarySnapshot<'a> {
     /// The boundary.
-    pub boundary: &'a WriteBoundary,
-    /// `spec.external.refusesBy`.
-    pub(crate) refuses_by: Option<api::ReceiverCheck>,
+    pub boundary: &'a Extended<WriteBoundary>,
     /// The boundary's lock, if it exists and is readable.
     pub lock: Option<&'a FencedLock>,
     /// The lock's state, as input to the verdict.
@@ -119,7 +117,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
 
     let facts = fencedlock_rules::boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
-        refuses_by: observed.refuses_by,
+        refuses_by: boundary.additions.spec.external.refuses_by,
         field_errors: &observed.field_errors,
         target_shared: None,
         lock: lock_state,
@@ -620,10 +618,12 @@ mod tests {
     }
 
     /// A boundary at epoch 7 of a lock whose owner has epoch 8.
-    fn observed<'a>(boundary: &'a WriteBoundary, lock: &'a FencedLock) -> BoundarySnapshot<'a> {
+    fn observed<'a>(
+        boundary: &'a Extended<WriteBoundary>,
+        lock: &'a FencedLock,
+    ) -> BoundarySnapshot<'a> {
         BoundarySnapshot {
             boundary,
-            refuses_by: None,
             lock: Some(lock),
             lock_state: LockState::by(lock.status.as_ref()),
             field_errors: Vec::new(),
@@ -678,6 +678,7 @@ mod tests {
             last_refused: Some("role app".into()),
             ..begun.clone()
         };
+        let boundary = Extended::from(boundary);
         let seen = observed(&boundary, &lock);
         let unreported = UnreportedResults {
             refused: unreported,
@@ -726,7 +727,7 @@ mod tests {
             only_reports_takeover(
                 &BoundarySnapshot {
                     now,
-                    ..observed(&boundary, &lock)
+                    ..observed(&boundary.into(), &lock)
                 },
                 &decision,
             )
@@ -781,7 +782,7 @@ mod tests {
                     fence,
                     keys,
                     unreported,
-                    ..observed(&boundary, &lock)
+                    ..observed(&boundary.into(), &lock)
                 })
                 .status
             };
@@ -905,7 +906,7 @@ mod tests {
             let grant = json!({"epoch": 8, "holder": "x", "state": state, "since": "2026-12-01T00:00:00Z", "term": term});
             let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock", "metadata": {"name": "a"},
                 "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}}, "status": {"epoch": 8, "grant": grant}});
-            let boundary = boundary("Postgres");
+            let boundary = Extended::from(boundary("Postgres"));
             let lock = serde_json::from_value(lock).unwrap();
             let fence = |observed: &BoundarySnapshot<'_>| {
                 let decision = decide(observed);
@@ -955,10 +956,10 @@ mod tests {
                 fence: Some(Some(at(7))),
                 ..before
             };
-            let written = WriteBoundary {
+            let written = Extended::from(WriteBoundary {
                 status: Some(decide(&activated).status),
-                ..boundary.clone()
-            };
+                ..boundary.object.clone()
+            });
             let again = BoundarySnapshot {
                 boundary: &written,
                 ..activated

@@ -46,20 +46,16 @@ pub(crate) enum Deferral {
     Permissions,
     /// The takeovers of other locks, because the status only reports a takeover.
     OtherLocks,
-    /// The next proof, because another replica has recorded a different status.
-    OtherReplica,
     /// The lock's next reconcile, which enrols the boundary and so requeues it.
     Enrolment,
 }
 
-/// Returns what the status must wait for, if anything. `may_record` says whether it may replace another replica's,
-/// and is called only if that matters.
-pub(crate) fn of_status(
+/// Returns what the status must wait for, if anything.
+pub(super) fn of_status(
     observed: &BoundarySnapshot<'_>,
     decision: &BoundaryDecision,
     is_reading_permissions: bool,
     are_locks_waiting: bool,
-    may_record: impl FnOnce() -> bool,
 ) -> Option<Deferral> {
     let boundary = observed.boundary;
     let next = &decision.status;
@@ -76,11 +72,6 @@ pub(crate) fn of_status(
 
     if are_locks_waiting && only_reports_takeover(observed, decision) {
         return Some(Deferral::OtherLocks);
-    }
-
-    // Do not defer a rolled-back fence: it is raised again only after the status shows the rollback.
-    if !decision.needs_reactivation && !may_record() {
-        return Some(Deferral::OtherReplica);
     }
 
     let lock = observed.lock.and_then(|lock| lock.status.as_ref());

@@ -2,6 +2,7 @@
 
 pub(crate) mod activations;
 pub(crate) mod boundary;
+pub(crate) mod boundary_plan;
 pub(crate) mod closing;
 pub(crate) mod deferral;
 pub(crate) mod deletion;

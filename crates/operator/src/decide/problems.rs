@@ -64,7 +64,7 @@ pub(crate) fn of_boundary(
     let checks = Checks {
         lockout: lockout.as_ref().map(|(problem, _)| problem),
         shared_writer,
-        refuses_by: observed.refuses_by,
+        refuses_by: boundary.additions.spec.external.refuses_by,
         field_errors: &observed.field_errors,
         is_examined: seen.is_some_and(|seen| seen.examined),
         gaps: facts.gaps.as_ref(),

@@ -1,12 +1,10 @@
 //! Gathers the inputs to a decision about one write boundary.
 
-use fencedlock_core::api::{
-    BoundarySpecAdditions, FencedLock, WriteBoundary, conditions::ConditionDraft,
-};
+use fencedlock_core::api::{Extended, FencedLock, WriteBoundary};
 use fencedlock_rules::{
     conditions::health::StoreHealth,
-    evidence::{Evidence, LockState},
-    finding::Reason,
+    evidence::{BoundaryEvidence, Evidence, LockState},
+    finding::{Finding, Reason},
     schema::FieldError,
     transactions,
 };
@@ -14,12 +12,69 @@ use fencedlock_store::{Activation, Examination, Owner, fence};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::{
-    decide::boundary::BoundarySnapshot,
-    facts::{boundaries::evidence, orphans, service_account},
+    decide::{boundary::BoundarySnapshot, boundary_plan::BoundaryContext, deletion, installation},
+    facts::{boundaries::evidence, ledger, lock::older_lock, orphans, problems, service_account},
     objects::key::ObjectKey,
     shard::{Shard, activation_id},
-    state::background::JobProgress,
+    state::{background::JobProgress, schema_errors},
 };
+
+/// What follows from the declarations of a boundary and its lock, without any result from the store.
+pub(crate) struct Declaration {
+    /// The boundary's lock, unless it is missing or malformed.
+    pub(crate) lock: Option<FencedLock>,
+    pub(crate) lock_state: LockState,
+    /// Schema violations in the spec.
+    pub(crate) field_errors: Vec<FieldError>,
+    /// The reason why the guard is not installed yet.
+    pub(crate) postponed: Option<String>,
+    /// The boundary without its evidence, if its guard may have been opened after its lock was deleted. Its proof is
+    /// then void, and no new proof may run, because that would close the guard again.
+    pub(crate) unproven: Option<Extended<WriteBoundary>>,
+}
+
+/// Looks up a boundary's lock, and compares the two declarations.
+pub(crate) fn declaration(
+    shard: &Shard,
+    key: &ObjectKey,
+    boundary: &Extended<WriteBoundary>,
+) -> Declaration {
+    let lock_key = key.sibling(&boundary.spec.lock_ref.name);
+    let cached = shard.caches.locks.object(&lock_key);
+    let lock_state = match &cached {
+        Some(Ok(lock)) => LockState::seen_from(&boundary.spec, &lock.spec, lock.status.as_ref()),
+        // A malformed lock still exists. Its own status reports the error.
+        Some(Err(_)) => LockState::by(None),
+        None => LockState::NotFound,
+    };
+
+    let may_be_open =
+        cached.is_none() && deletion::opens(boundary) && deletion::enforces(&boundary.spec);
+    let unproven = may_be_open.then(|| {
+        Extended::new(
+            deletion::without_evidence(boundary),
+            boundary.additions.clone(),
+        )
+    });
+
+    let lock = cached.and_then(Result::ok);
+    let older = lock
+        .as_ref()
+        .and_then(|lock| older_lock(shard, &lock_key, lock));
+
+    Declaration {
+        field_errors: schema_errors::of_boundary(
+            &shard.caches.boundaries,
+            boundary,
+            &boundary.additions.spec,
+            lock.as_ref(),
+        ),
+        postponed: installation::postponement_reason(boundary, lock.as_ref(), older.as_deref()),
+        lock,
+        lock_state,
+        unproven,
+    }
+}
 
 /// Whether this process has activated the boundary's current generation for `owner`.
 pub(crate) fn is_activated(
@@ -40,16 +95,21 @@ pub(crate) fn is_activated(
     )
 }
 
-/// Gathers a boundary's observed state from the caches.
+/// Gathers a boundary's observed state from memory. With `hides_fence`, the last reading of the fence is left out.
 pub(crate) fn gather<'a>(
     shard: &Shard,
     key: &ObjectKey,
-    (boundary, additions): (&'a WriteBoundary, &BoundarySpecAdditions),
-    lock: Option<&'a FencedLock>,
-    lock_state: LockState,
-    field_errors: Vec<FieldError>,
-    reconciled: Option<ConditionDraft>,
+    boundary: &'a Extended<WriteBoundary>,
+    declaration: &'a Declaration,
+    hides_fence: bool,
 ) -> BoundarySnapshot<'a> {
+    let is_valid = declaration.field_errors.is_empty();
+    let reconciled = is_valid
+        .then(|| ledger::condition(shard, key, boundary))
+        .flatten();
+
+    let boundary = declaration.unproven.as_ref().unwrap_or(boundary);
+    let lock = declaration.lock.as_ref();
     let now = Timestamp::now();
     let owner = lock.and_then(|lock| fence::owner(lock.status.as_ref()?));
     let last = shard.jobs.proofs.last(boundary);
@@ -66,24 +126,32 @@ pub(crate) fn gather<'a>(
         seen.findings.extend(orphans);
     }
 
+    if declaration.postponed.is_some() || declaration.unproven.is_some() {
+        evidence = evidence_without_proof(declaration);
+    }
+
+    let mut unreported = shard.jobs.proofs.unreported(key);
+    if hides_fence {
+        unreported.fence = None;
+    }
+
     let replication = shard.caches.failovers.get(key);
     BoundarySnapshot {
         boundary,
-        refuses_by: additions.external.refuses_by,
         lock,
-        lock_state,
-        field_errors,
+        lock_state: declaration.lock_state.clone(),
+        field_errors: declaration.field_errors.clone(),
         evidence,
         replication,
         is_activated: owner.is_some_and(|owner| is_activated(shard, key, boundary, &owner)),
-        fence: shard.jobs.proofs.fence(key),
+        fence: shard.jobs.proofs.fence(key).filter(|_| !hides_fence),
         keys: shard.jobs.proofs.keys(boundary),
         counter: shard.jobs.proofs.counter(boundary),
         health: StoreHealth {
             answers: shard.jobs.boundary_watches.answers(key),
             can_terminate,
         },
-        unreported: shard.jobs.proofs.unreported(key),
+        unreported,
         would_refuse: shard.jobs.proofs.observed(boundary),
         proof: shard.jobs.proofs.proof(boundary, now),
         drill: shard.jobs.proofs.drill(boundary),
@@ -96,6 +164,44 @@ pub(crate) fn gather<'a>(
         reconciled,
         now,
     }
+}
+
+/// Gathers the remaining inputs to a boundary's plan. `will_read_permissions` means that this reconcile starts a read.
+pub(crate) async fn context(
+    shard: &Shard,
+    key: &ObjectKey,
+    observed: &BoundarySnapshot<'_>,
+    will_read_permissions: bool,
+) -> BoundaryContext {
+    let boundary = observed.boundary;
+    BoundaryContext {
+        problems: problems::of_boundary(shard, observed).await,
+        additions: shard
+            .jobs
+            .proofs
+            .times(boundary, &boundary.additions.status),
+        is_reading_permissions: will_read_permissions || shard.jobs.coverage.is_running(key),
+        are_locks_waiting: shard.lock_queue.has_backlog(),
+    }
+}
+
+/// The evidence for a boundary that is not being proven.
+fn evidence_without_proof(declaration: &Declaration) -> Evidence {
+    if declaration.lock_state == LockState::NotFound {
+        // Without evidence, the verdict reports the missing lock.
+        return Evidence::Unseen;
+    }
+
+    let findings = declaration
+        .postponed
+        .iter()
+        .cloned()
+        .map(|cause| Finding::failed_check(cause, None))
+        .collect();
+    Evidence::Seen(Box::new(BoundaryEvidence {
+        findings,
+        ..BoundaryEvidence::default()
+    }))
 }
 
 /// Whether the operator can terminate a stalled owner's sessions, or else why not. `None` if the proof ended early,

@@ -1,11 +1,9 @@
 //! The ledger of a boundary, and the guards that fence it.
 
-use std::time::Duration;
-
 use fencedlock_core::api::{
     GuardMode, Ledger, WriteBoundary,
     conditions::{ConditionDraft, boundary as on_boundary, find, reason},
-    kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
+    kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::ledger::{LedgerFacts, LedgerState, reconciled};
 
@@ -14,28 +12,14 @@ use crate::{
     shard::Shard,
 };
 
-/// The new `Reconciled` condition (`None` keeps the existing one) and the time until the next read.
-pub(crate) type LedgerResult = (Option<ConditionDraft>, Duration);
-
-/// Evaluates a boundary's ledger. Returns `None` if it declares none.
-pub(crate) fn evaluate(
+/// The new `Reconciled` condition. `None` if the boundary declares no ledger, or the existing condition is kept.
+pub(super) fn condition(
     shard: &Shard,
     key: &ObjectKey,
     boundary: &WriteBoundary,
-) -> Option<LedgerResult> {
-    let Some(ledger) = boundary.spec.ledger() else {
-        // Only an external receiver can have had a ledger.
-        if !boundary.spec.type_.kind().can_refuse {
-            shard.jobs.ledgers.forget(key);
-        }
-        return None;
-    };
-
-    let guards = guards(shard, key, boundary, ledger);
-    let (state, wait) = shard
-        .jobs
-        .ledgers
-        .collect(boundary, &guards, shard.settings.proof_timeout);
+) -> Option<ConditionDraft> {
+    let ledger = boundary.spec.ledger()?;
+    let state = shard.jobs.ledgers.latest(boundary);
 
     let recorded = boundary
         .status
@@ -45,23 +29,22 @@ pub(crate) fn evaluate(
         c.observed_generation == boundary.metadata.generation && c.reason != reason::LEDGER_UNREAD
     });
     // Keep the existing condition until this process has read the ledger.
-    let has_result = !(state == LedgerState::NotYet && is_current);
+    if state == LedgerState::NotYet && is_current {
+        return None;
+    }
 
-    let finding = || {
-        reconciled(&LedgerFacts {
-            ledger,
-            guards: &guards,
-            seen: &state,
-        })
-    };
-    Some((has_result.then(finding), wait))
+    Some(reconciled(&LedgerFacts {
+        ledger,
+        guards: &guards(shard, key, boundary, ledger),
+        seen: &state,
+    }))
 }
 
 /// The trigger names of the enforcing guards with which the lock's other boundaries fence the ledger's table.
 ///
 /// `spec.mode` is not enough: if the switch to Enforce failed, a trigger of the same name may still be in
 /// mode Observe. A proof is enough, because only an enforcing guard can be proven.
-fn guards(
+pub(crate) fn guards(
     shard: &Shard,
     key: &ObjectKey,
     boundary: &WriteBoundary,

@@ -2,6 +2,7 @@
 
 mod activation;
 pub(crate) mod boundary;
+mod boundary_intake;
 mod boundary_jobs;
 pub(crate) mod deletion;
 pub(crate) mod lock;

@@ -62,14 +62,14 @@ impl Ledgers {
         self.0.forget(key);
     }
 
-    /// Collects a finished read. Returns the latest result, and the time until the next read or until a running one has
+    /// Collects a finished read. Returns the time until the next read or until a running one has
     /// timed out. `guards` are the names of the triggers that fence the ledger's table.
     pub(crate) fn collect(
         &self,
         boundary: &WriteBoundary,
         guards: &[String],
         timeout: Duration,
-    ) -> (LedgerState, Duration) {
+    ) -> Duration {
         let now = Instant::now();
         let create = |_| LedgerRecord {
             due: now,
@@ -77,7 +77,7 @@ impl Ledgers {
         };
 
         self.0.drive(boundary, create, |known, run| {
-            let wait = match run.collect() {
+            match run.collect() {
                 Some(JobProgress::Done(counts)) => {
                     let next = counts
                         .next
@@ -100,10 +100,15 @@ impl Ledgers {
                 }
                 Some(JobProgress::Running) => timeout,
                 None => known.due - now,
-            };
-
-            (known.latest.clone(), wait)
+            }
         })
+    }
+
+    /// The latest result for the boundary's current spec.
+    pub(crate) fn latest(&self, boundary: &WriteBoundary) -> LedgerState {
+        self.0
+            .current(boundary, |known| Some(known.latest.clone()))
+            .unwrap_or(LedgerState::NotYet)
     }
 
     /// Starts a read that is due.
