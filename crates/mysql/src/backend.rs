@@ -34,7 +34,7 @@ use super::{
         keys, opening,
         template::{SCHEMA, Template, Version},
     },
-    monitor::poll::Poller,
+    monitor::poll::{self, Poller},
     shared_state::SharedState,
 };
 
@@ -411,11 +411,8 @@ impl Backend for MySql {
         let context = self
             .context
             .with_keys(self.has_database_epochs == Some(true));
-        Some(
-            Arc::clone(&self.poller)
-                .follow(context, self.timers, on_change, on_poll)
-                .boxed(),
-        )
+        let poller = Arc::clone(&self.poller);
+        Some(poll::follow(poller, context, self.timers, on_change, on_poll).boxed())
     }
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {

@@ -23,7 +23,7 @@ use super::{
     audit::bypass::DatabaseFacts,
     connection::{pool::Pool, session::Session},
     guard::{installed::Declaration, other_guards::GuardList},
-    monitor::{poll::Poller, snapshot::PolledBoundary},
+    monitor::{poll::DatabasePoller, snapshot::PolledBoundary},
 };
 
 /// The longest time between a fence read and the activation of the same takeover, on a busy API server.
@@ -48,7 +48,7 @@ type RecentPlans = RecentReads<(Vec<Target>, [Vec<String>; 3]), Vec<Option<Guard
 /// A database, as reached with one namespace's credential.
 pub struct Database {
     pub(super) pool: Pool,
-    pub(super) poller: Poller,
+    pub(super) poller: DatabasePoller,
     pub(super) terminations: TerminationLog,
     /// Held by a proof that installs a guard. Otherwise they would time out while they wait for each other on the server.
     pub(super) installing: tokio::sync::Mutex<()>,
@@ -70,7 +70,7 @@ impl Database {
     pub fn new(access: Connector, namespace: &str, schedulers: &Schedulers) -> Arc<Self> {
         Arc::new(Self {
             pool: Pool::new(access, namespace, schedulers),
-            poller: Poller::default(),
+            poller: DatabasePoller::default(),
             terminations: TerminationLog::default(),
             installing: tokio::sync::Mutex::default(),
             fence_reads: Mutex::default(),

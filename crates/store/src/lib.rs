@@ -18,6 +18,7 @@ pub mod log_position;
 pub mod logins;
 pub mod manual_guard;
 pub(crate) mod permissions;
+pub mod poller;
 pub mod preview;
 pub mod proof;
 mod public_roots;

@@ -1,9 +1,6 @@
 //! Reads the state of one boundary for a poll.
 
-use std::{
-    sync::{Arc, atomic::AtomicBool},
-    time::Instant,
-};
+use std::{sync::Arc, time::Instant};
 
 use fencedlock_core::{api::GuardMode, util::digest::hash};
 use fencedlock_store::{Change, ChangeCallback, PollCallback, change_detector::Indicators};
@@ -22,13 +19,11 @@ use crate::{
 };
 
 /// A boundary that is polled.
-pub(super) struct Member {
+pub(crate) struct Member {
     pub(super) context: Context,
     pub(super) tracker: Arc<Tracker>,
     pub(super) on_change: ChangeCallback,
     pub(super) on_poll: PollCallback,
-    /// Whether a round has included it.
-    pub(super) was_tried: AtomicBool,
     /// The digest of the facts of the last bypass audit, and its result. Evaluating them takes long with many users.
     pub(super) last_audit: Mutex<Option<(u64, Audited)>>,
 }

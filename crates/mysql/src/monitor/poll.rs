@@ -5,20 +5,18 @@
 
 use std::{
     sync::{
-        Arc, Weak,
-        atomic::{AtomicBool, Ordering},
+        Arc,
+        atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use fencedlock_store::{
-    ChangeCallback, PollCallback, StoreError, Timers, scheduler::Work, sql_rules::POLL_TIMEOUT,
+    ChangeCallback, PollCallback, StoreError, Timers,
+    poller::{self, Rounds, in_time, step},
+    scheduler::Work,
 };
 use parking_lot::Mutex;
-use tokio::{
-    sync::Notify,
-    time::{MissedTickBehavior, interval, timeout},
-};
 
 use super::{
     member::{self, Member},
@@ -36,82 +34,99 @@ use crate::{
     guard::{context::Context, installed::Installed},
 };
 
-/// Runs the polls of one server's boundaries.
-#[derive(Default)]
-pub(crate) struct Poller {
-    members: Mutex<Vec<Weak<Member>>>,
-    joined: Notify,
-    /// Held by the member whose future runs the polls for all.
-    running: tokio::sync::Mutex<()>,
+/// Runs the polls of one server's boundaries, in the order in which they joined.
+pub(crate) type Poller = poller::Poller<u64, Member>;
+
+/// Polls a boundary until the returned future is dropped.
+pub(crate) fn follow(
+    poller: Arc<Poller>,
+    context: Context,
+    timers: Timers,
+    on_change: ChangeCallback,
+    on_poll: PollCallback,
+) -> impl Future<Output = ()> {
+    static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
+
+    let tracker = context
+        .server
+        .trackers
+        .replace(context.template.id.clone(), Tracker::new(timers));
+
+    let member = Member {
+        context,
+        tracker,
+        on_change,
+        on_poll,
+        last_audit: Mutex::default(),
+    };
+    let member = poller.add(NEXT_KEY.fetch_add(1, Ordering::Relaxed), member);
+    async move { poller.run(member, MySqlRounds, timers.sql_poll).await }
 }
 
-impl Poller {
-    /// Polls a boundary until the returned future is dropped.
-    pub(crate) fn follow(
-        self: Arc<Self>,
-        context: Context,
-        timers: Timers,
-        on_change: ChangeCallback,
-        on_poll: PollCallback,
-    ) -> impl Future<Output = ()> {
-        let tracker = context
-            .server
-            .trackers
-            .replace(context.template.id.clone(), Tracker::new(timers));
+struct MySqlRounds;
 
-        let member = Arc::new(Member {
-            context,
-            tracker,
-            on_change,
-            on_poll,
-            was_tried: AtomicBool::new(false),
-            last_audit: Mutex::default(),
-        });
+impl Rounds<Member> for MySqlRounds {
+    const STARTS_WITH_NEW_MEMBERS: bool = true;
 
-        self.members.lock().push(Arc::downgrade(&member));
-        self.joined.notify_one();
+    /// Polls the members, and tells each whether the server answered. A timeout while reading the catalogue counts as an
+    /// answer, but says nothing about a guard.
+    async fn poll(&mut self, members: &[Arc<Member>], _total: usize) {
+        let Some(Member { context, .. }) = members.first().map(Arc::as_ref) else {
+            return;
+        };
 
-        async move {
-            let _member = member;
-            let _running = self.running.lock().await;
-            // Boxed, because every member has this future and only one gets here.
-            Box::pin(async {
-                tokio::join!(
-                    self.check_forever(timers.sql_poll),
-                    self.unblock_takes_forever(timers.sql_poll)
-                )
-            })
-            .await;
-        }
-    }
+        let tenant = &context.server.tenant;
+        // A poll that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
+        let _turn = match in_time(tenant.enter(Work::Check)).await {
+            Ok(turn) => turn,
+            Err(error) => return fail(members, &error, Instant::now()),
+        };
 
-    fn members(&self) -> Vec<Arc<Member>> {
-        let mut members = self.members.lock();
-        members.retain(|member| member.strong_count() > 0);
-        members.iter().filter_map(Weak::upgrade).collect()
-    }
-
-    async fn check_forever(&self, period: Duration) {
-        let mut ticks = interval(period);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            let is_due = tokio::select! {
-                biased;
-                _ = ticks.tick() => true,
-                () = self.joined.notified() => false,
+        let began = Instant::now();
+        let mut round = Round::default();
+        let mut open: Option<(Session, Server)> = None;
+        for (index, member) in members.iter().enumerate() {
+            if open
+                .as_ref()
+                .is_none_or(|(session, _)| !session.is_usable())
+            {
+                let connected =
+                    step(connect(context, open.take().map(|(session, _)| session))).await;
+                tenant.record_check(connected.as_ref().err());
+                match connected {
+                    Ok(connected) => open = Some(connected),
+                    Err(error) => return fail(&members[index..], &error, began),
+                }
+            }
+            let Some((session, server)) = &mut open else {
+                return;
             };
 
-            let mut members = self.members();
-            members.retain(|member| !member.was_tried.swap(true, Ordering::Relaxed) || is_due);
-            check(&members).await;
+            // Without a guard nothing is proven yet, and a proof is probably in the queue. Reporting the installation
+            // would cause a second one.
+            let is_skipped = member.is_uninstalled() && tenant.has_backlog(Work::UrgentExamination);
+            let result = if is_skipped {
+                None
+            } else {
+                Some(read(member, session, server, &mut round).await)
+            };
+
+            (member.on_poll)(Ok(()));
+            match result {
+                Some(Ok((snapshot, audited))) => member.report(snapshot, audited, began),
+                Some(Err(StoreError::Refused(cause))) => {
+                    member.report(refused(cause.to_string()), Audited::default(), began);
+                }
+                Some(Err(_)) | None => {}
+            }
+
+            // Queries that are answered from memory never yield, and this thread also runs the takeovers.
+            tokio::task::yield_now().await;
         }
     }
 
-    async fn unblock_takes_forever(&self, period: Duration) {
-        loop {
-            takes::unblock(&self.members()).await;
-            tokio::time::sleep(period).await;
-        }
+    async fn beside_rounds(members: &[Arc<Member>]) {
+        takes::unblock(members).await;
     }
 }
 
@@ -135,61 +150,6 @@ pub(crate) async fn record_examined(
 pub(crate) fn record_findings(context: &Context, findings: &AuditResults) {
     if let Some(tracker) = context.server.trackers.get(&context.template.id) {
         tracker.record_findings(findings.digest());
-    }
-}
-
-/// Polls the members, and tells each whether the server answered. A timeout while reading the catalogue counts as an
-/// answer, but says nothing about a guard.
-async fn check(members: &[Arc<Member>]) {
-    let Some(Member { context, .. }) = members.first().map(Arc::as_ref) else {
-        return;
-    };
-
-    let tenant = &context.server.tenant;
-    // A poll that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
-    let Ok(_turn) = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await else {
-        return fail(members, &StoreError::TimedOut(POLL_TIMEOUT), Instant::now());
-    };
-
-    let began = Instant::now();
-    let mut round = Round::default();
-    let mut open: Option<(Session, Server)> = None;
-    for (index, member) in members.iter().enumerate() {
-        if open
-            .as_ref()
-            .is_none_or(|(session, _)| !session.is_usable())
-        {
-            let connected = step(connect(context, open.take().map(|(session, _)| session))).await;
-            tenant.record_check(connected.as_ref().err());
-            match connected {
-                Ok(connected) => open = Some(connected),
-                Err(error) => return fail(&members[index..], &error, began),
-            }
-        }
-        let Some((session, server)) = &mut open else {
-            return;
-        };
-
-        // Without a guard nothing is proven yet, and a proof is probably in the queue. Reporting the installation
-        // would cause a second one.
-        let is_skipped = member.is_uninstalled() && tenant.has_backlog(Work::UrgentExamination);
-        let result = if is_skipped {
-            None
-        } else {
-            Some(read(member, session, server, &mut round).await)
-        };
-
-        (member.on_poll)(Ok(()));
-        match result {
-            Some(Ok((snapshot, audited))) => member.report(snapshot, audited, began),
-            Some(Err(StoreError::Refused(cause))) => {
-                member.report(refused(cause.to_string()), Audited::default(), began);
-            }
-            Some(Err(_)) | None => {}
-        }
-
-        // Queries that are answered from memory never yield, and this thread also runs the takeovers.
-        tokio::task::yield_now().await;
     }
 }
 
@@ -250,11 +210,4 @@ fn fail(members: &[Arc<Member>], error: &StoreError, began: Instant) {
             (member.on_poll)(Err(error.clone()));
         }
     }
-}
-
-/// Runs one step of a round, with the poll's timeout.
-async fn step<T>(read: impl Future<Output = Result<T>>) -> Result<T, StoreError> {
-    Ok(timeout(POLL_TIMEOUT, read)
-        .await
-        .map_err(|_| StoreError::TimedOut(POLL_TIMEOUT))??)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use fencedlock_store::{scheduler::Work, sql_rules::POLL_TIMEOUT};
+use fencedlock_store::{poller::in_time, scheduler::Work};
 
 use super::member::Member;
 use crate::{
@@ -34,7 +34,7 @@ pub(super) async fn unblock(members: &[Arc<Member>]) {
     };
 
     // An outage is not logged here, because the polls report it.
-    if let Ok(Err(error)) = tokio::time::timeout(POLL_TIMEOUT, search).await
+    if let Ok(Err(error)) = in_time(search).await
         && first.context.server.tenant.outage().is_none()
     {
         tracing::warn!(boundary = first.context.template.boundary, %error, "cannot terminate the blockers of a take");

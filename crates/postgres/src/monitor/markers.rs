@@ -1,15 +1,12 @@
 //! Reads cheap markers of many boundaries at once. A boundary's marker changes whenever its snapshot may have
 //! changed, so that only then does the snapshot have to be taken again.
 
-use std::time::Duration;
-
 use fencedlock_core::{
     api::GuardMode,
     util::{digest::hash, sql::render},
 };
-use fencedlock_store::StoreError;
+use fencedlock_store::{StoreError, poller::in_time};
 use postgres_protocol::escape::escape_literal;
-use tokio::time::{error::Elapsed, timeout};
 use tokio_postgres::types::Oid;
 
 use crate::{
@@ -102,12 +99,11 @@ impl MarkerQuery {
 }
 
 /// Returns one marker for each query, or `None` if there is no query or the server refused it. Fails if the server
-/// does not respond to a statement within `limit`.
+/// does not respond to a statement in time.
 pub(crate) async fn read(
     session: &Session,
     queries: &[Option<MarkerQuery>],
-    limit: Duration,
-) -> Result<Vec<Option<Marker>>, Elapsed> {
+) -> Result<Vec<Option<Marker>>, StoreError> {
     let mut markers = vec![None; queries.len()];
     if queries.iter().all(Option::is_none) {
         return Ok(markers);
@@ -122,14 +118,14 @@ pub(crate) async fn read(
         include_str!("../queries/catalogue_marker.sql"),
         &[("@parameter_privileges@", parameters)],
     );
-    let Ok(row) = timeout(limit, session.prepared_one(&sql, &[&SCHEMA])).await? else {
+    let Ok(row) = in_time(session.prepared_one(&sql, &[&SCHEMA])).await? else {
         return Ok(markers);
     };
     let catalogue: &str = row.get("catalogue");
     let sessions: &str = row.get("sessions");
 
     for (queries, markers) in queries.chunks(BATCH).zip(markers.chunks_mut(BATCH)) {
-        let Ok(fences) = timeout(limit, read_fences(session, queries)).await? else {
+        let Ok(fences) = in_time(read_fences(session, queries)).await? else {
             continue;
         };
         for ((query, fence), marker) in queries.iter().zip(fences).zip(markers) {

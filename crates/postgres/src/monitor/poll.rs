@@ -4,21 +4,16 @@
 //! which notices a rejected login or another primary. It then reads the [`markers`], and takes a new snapshot only
 //! of the boundaries whose marker has changed.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Weak},
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Instant};
 
 use fencedlock_store::{
     Change, ChangeCallback, ExamineError, PollCallback, StoreError,
     change_detector::{ChangeDetector, Indicators},
+    poller::{Poller, Rounds, in_time},
     replication::ReplicationLog,
     scheduler::{Idle, Work},
-    sql_rules::POLL_TIMEOUT,
 };
 use parking_lot::Mutex;
-use tokio::{sync::Notify, time::timeout};
 
 use super::{
     markers::{self, Marker, MarkerQuery},
@@ -36,12 +31,9 @@ const KEEP_SESSION_FROM: usize = 10;
 
 /// Runs the polls of one database's boundaries.
 #[derive(Default)]
-pub(crate) struct Poller {
+pub(crate) struct DatabasePoller {
     /// By `namespace/name` of the boundary.
-    members: Mutex<BTreeMap<String, Weak<Member>>>,
-    joined: Notify,
-    /// Held by the member whose future runs the polls for all.
-    running: tokio::sync::Mutex<()>,
+    poller: Poller<String, Member>,
     /// The readings of polls and proofs.
     pub(crate) replication: ReplicationLog,
 }
@@ -56,7 +48,6 @@ pub(crate) struct Member {
 
 #[derive(Default)]
 struct MemberState {
-    was_tried: bool,
     detector: ChangeDetector<Digests>,
     /// The last snapshot, and the marker that was read before it.
     last: Option<(Snapshot, Option<Marker>)>,
@@ -64,7 +55,7 @@ struct MemberState {
     examined: Digests,
 }
 
-impl Poller {
+impl DatabasePoller {
     pub(crate) fn add(
         &self,
         subject: PolledBoundary,
@@ -76,84 +67,44 @@ impl Poller {
             detector: ChangeDetector::new(subject.timers),
             ..MemberState::default()
         };
-        let member = Arc::new(Member {
+        let member = Member {
             subject,
             on_change,
             on_poll,
             state: Mutex::new(state),
-        });
-
-        self.members.lock().insert(name, Arc::downgrade(&member));
-        self.joined.notify_one();
-        member
+        };
+        self.poller.add(name, member)
     }
 
-    /// Keeps a member polled until the future is dropped. One member's future runs the polls for all.
+    /// Keeps a member polled until the future is dropped.
     pub(crate) async fn run(&self, member: Arc<Member>, pool: &Pool) {
-        let _running = self.running.lock().await;
-        // Boxed, because every member has this future and only one gets here.
-        Box::pin(async {
-            let connection = PollConnection {
-                pool,
-                replication: &self.replication,
-                session: None,
-                keeps_session: false,
-            };
-            self.poll_forever(connection, member.subject.timers.sql_poll)
-                .await;
-        })
-        .await;
-    }
-
-    async fn poll_forever(&self, mut connection: PollConnection<'_>, period: Duration) {
-        let mut is_due = true;
-        let mut next_round = tokio::time::Instant::now();
-        loop {
-            let mut members = self.members();
-            connection.keeps_session = members.len() >= KEEP_SESSION_FROM;
-            if is_due {
-                next_round = tokio::time::Instant::now() + period;
-            } else {
-                members.retain(|member| !member.state.lock().was_tried);
-            }
-
-            connection.pool.keep_one(connection.keeps_session);
-            connection.poll(&members).await;
-
-            is_due = tokio::select! {
-                biased;
-                () = tokio::time::sleep_until(next_round) => true,
-                () = self.joined.notified() => false,
-            };
-        }
-    }
-
-    fn members(&self) -> Vec<Arc<Member>> {
-        let mut members = self.members.lock();
-        members.retain(|_, member| member.strong_count() > 0);
-        members.values().filter_map(Weak::upgrade).collect()
+        let period = member.subject.timers.sql_poll;
+        let connection = PollConnection {
+            pool,
+            replication: &self.replication,
+            session: None,
+            keeps_session: false,
+        };
+        self.poller.run(member, connection, period).await;
     }
 
     /// Records the state that a proof evaluates, for the next poll to compare with. Two equal polls
     /// do not show that nothing changed: a table can be created, proven and renamed between them.
     pub(crate) fn record_examined(&self, boundary: &str, digests: Digests) {
-        let member = self.members.lock().get(boundary).and_then(Weak::upgrade);
-        if let Some(member) = member {
+        if let Some(member) = self.poller.get(&boundary.to_owned()) {
             member.record_examined(digests);
         }
     }
 
     /// Records what a coverage check has read, for the boundaries with these writer roles.
     pub(crate) fn record_writable(&self, roles: &[String], digest: &str) {
-        for member in self
-            .members()
-            .iter()
-            .filter(|member| member.subject.spec.writer_roles == roles)
-        {
-            member.record_examined(Digests {
-                writable: Some(digest.to_owned()),
-                ..Digests::default()
-            });
+        for member in self.poller.members() {
+            if member.subject.spec.writer_roles == roles {
+                member.record_examined(Digests {
+                    writable: Some(digest.to_owned()),
+                    ..Digests::default()
+                });
+            }
         }
     }
 }
@@ -167,11 +118,14 @@ struct PollConnection<'a> {
     keeps_session: bool,
 }
 
-impl PollConnection<'_> {
+impl Rounds<Member> for PollConnection<'_> {
     /// Polls the members, and tells each whether the server answered. An unavailable server is no evidence about
     /// their guards.
-    async fn poll(&mut self, members: &[Arc<Member>]) {
-        let queries: Vec<_> = members.iter().map(|member| member.begin_poll()).collect();
+    async fn poll(&mut self, members: &[Arc<Member>], total: usize) {
+        self.keeps_session = total >= KEEP_SESSION_FROM;
+        self.pool.keep_one(self.keeps_session);
+
+        let queries: Vec<_> = members.iter().map(|member| member.marker_query()).collect();
         if members.is_empty() {
             return;
         }
@@ -183,23 +137,21 @@ impl PollConnection<'_> {
             }
         }
     }
+}
 
+impl PollConnection<'_> {
     /// Removes each member from `unpolled` once it is polled. Fails if the server stops answering.
     async fn poll_each(
         &mut self,
         unpolled: &mut &[Arc<Member>],
         queries: &[Option<MarkerQuery>],
     ) -> Result<(), StoreError> {
-        let timed_out = |_| StoreError::TimedOut(POLL_TIMEOUT);
         // A poll that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
         let tenant = &self.pool.tenant;
-        let _turn = timeout(POLL_TIMEOUT, tenant.enter(Work::Check))
-            .await
-            .map_err(timed_out)?;
+        let _turn = in_time(tenant.enter(Work::Check)).await?;
 
-        let connected = timeout(POLL_TIMEOUT, self.connect()).await;
-        let connected =
-            connected.unwrap_or_else(|_| Err(StoreError::TimedOut(POLL_TIMEOUT).into()));
+        let connected = in_time(self.connect()).await;
+        let connected = connected.unwrap_or_else(|error| Err(error.into()));
         tenant.record_check(connected.as_ref().err().map(ExamineError::inner));
         let session = match connected {
             Ok(session) => session,
@@ -214,9 +166,7 @@ impl PollConnection<'_> {
         };
 
         let mut round = Round::begin(&session, self.replication).await?;
-        let markers = markers::read(&session, queries, POLL_TIMEOUT)
-            .await
-            .map_err(timed_out)?;
+        let markers = markers::read(&session, queries).await?;
 
         for (member, marker) in unpolled.iter().zip(markers) {
             let snapshot = if let Some(snapshot) = member.unchanged(marker.as_ref()) {
@@ -273,10 +223,8 @@ impl PollConnection<'_> {
 
 impl Member {
     /// Returns the query for its marker, if its last snapshot has one.
-    fn begin_poll(&self) -> Option<MarkerQuery> {
-        let mut state = self.state.lock();
-        state.was_tried = true;
-        state.last.as_ref()?.0.marker_query.clone()
+    fn marker_query(&self) -> Option<MarkerQuery> {
+        self.state.lock().last.as_ref()?.0.marker_query.clone()
     }
 
     /// The last snapshot with the current epoch, if the marker shows that a new one would be the same.

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use fencedlock_store::{StoreError, replication::ReplicationLog, sql_rules::POLL_TIMEOUT};
+use fencedlock_store::{StoreError, poller::step, replication::ReplicationLog};
 
 use super::{
     snapshot::{PolledBoundary, Snapshot, digest},
@@ -104,12 +104,6 @@ impl<'a> Round<'a> {
         self.writable.insert(roles.to_vec(), digest.clone());
         Ok(digest)
     }
-}
-
-async fn step<T>(read: impl Future<Output = Result<T, StoreError>>) -> Result<T, StoreError> {
-    tokio::time::timeout(POLL_TIMEOUT, read)
-        .await
-        .unwrap_or(Err(StoreError::TimedOut(POLL_TIMEOUT)))
 }
 
 /// Makes a refused read a digest of its own. Returns `None` after a conflict, and fails if the server did not answer.
