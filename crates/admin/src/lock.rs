@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{
         Extended, FencedLock, FencedLockStatus, ShortDuration, WriteBoundary,
         conditions::{find, lock::EPOCH_ACTIVE},
-        kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
+        kinds::{WriteBoundarySpecExt, fences_account},
     },
     epoch::recorded::OwnerRecord,
     util::text::printable,
@@ -294,12 +294,12 @@ fn is_active_everywhere(status: &FencedLockStatus) -> bool {
             .all(|boundary| boundary.fence.is_none() || boundary.fence == epoch)
 }
 
+/// Whether an activation may wait for the requests of former owners, as the guard of an account does.
 fn may_be_draining(status: &FencedLockStatus) -> bool {
-    status.boundaries.iter().any(|boundary| {
-        boundary
-            .type_
-            .is_some_and(|type_| type_.kind().drains_requests)
-    })
+    status
+        .boundaries
+        .iter()
+        .any(|boundary| boundary.type_.is_some_and(fences_account))
 }
 
 /// The message of the `EpochActive` condition, which explains why there is no active grant.

@@ -9,7 +9,7 @@ use fencedlock_client::{
 use fencedlock_core::{
     api::{
         BoundaryType, FencedLock, GuardMode,
-        kinds::{BoundaryTypeExt, ObserveBehaviour},
+        kinds::{BoundaryTypeExt, ObserveBehaviour, needs_password_hash},
     },
     epoch::{Epoch, Holder, claim::claim},
 };
@@ -56,7 +56,7 @@ impl WorkerEnvironment {
         let needs_password = self
             .boundaries
             .iter()
-            .any(|&(type_, enforces)| enforces && type_.kind().needs_password_hash);
+            .any(|&(type_, enforces)| enforces && needs_password_hash(type_));
         if needs_password {
             self.identity(identity)
         } else {

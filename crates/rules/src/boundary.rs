@@ -582,14 +582,14 @@ fn unaccepted_limits_message(
     for limit in limits {
         match acceptance(facts.spec, limit, facts.now) {
             Acceptance::Valid(_) => {}
-            // The details of these limits name their own remedies.
+            // The details of these limits, and of all limits of a ServiceAccount boundary, name their own remedies.
             Acceptance::None
                 if matches!(
                     limit,
                     LimitName::WritesNotCovered
                         | LimitName::WriterNotSeen
                         | LimitName::UnclaimedWritesPass
-                ) || facts.spec.declares(|kind| kind.explains_limits) =>
+                ) || facts.spec.fenced_account().is_some() =>
             {
                 explained.push(format!("{limit}: {}", detail(findings, limit)));
             }

@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{
         BoundaryType, BoundaryVerdict, Contract, LockClass, TokenKind, Verdict,
         conditions::{Truth, reason},
-        kinds::{BoundaryTypeExt, DATABASE_EPOCHS_REMEDY},
+        kinds::{BoundaryTypeExt, DATABASE_EPOCHS_REMEDY, accepts_tokens},
     },
     util::text::and_more,
 };
@@ -263,10 +263,10 @@ fn never_activated_message(facts: &LockVerdictInput<'_>) -> Option<String> {
         ),
     };
     let first_remedy = present(boundary)
-        .map(|p| p.type_.kind())
+        .map(|p| p.type_)
         // A store that accepts this token needs no other source of epochs.
-        .filter(|kind| !(kind.accepts_tokens && token == TokenKind::Ordered))
-        .map_or("", |kind| kind.epochs_remedy);
+        .filter(|type_| !(accepts_tokens(*type_) && token == TokenKind::Ordered))
+        .map_or("", |type_| type_.kind().epochs_remedy);
 
     Some(format!(
         "write boundary {:?} can never be activated: {cause}: {first_remedy}{NESTED_LEASE_REMEDY}",

@@ -2,7 +2,7 @@
 
 use fencedlock_core::api::{
     BoundaryAdditions, DeletionPolicy, GuardMode, WriteBoundarySpec,
-    kinds::{AfterDeletion, BoundaryTypeExt, WriteBoundarySpecExt},
+    kinds::{AfterDeletion, BoundaryTypeExt, WriteBoundarySpecExt, fences_account},
 };
 
 /// `None` unless the boundary has a guard that enforces.
@@ -22,8 +22,8 @@ pub(super) fn consequence(
         "the guard stays closed until an administrator removes it, which can stop the application"
     };
 
-    let can_open =
-        additions?.spec.deletion_policy.is_none() && (kind.guards_tables || kind.fences_account);
+    let can_open = additions?.spec.deletion_policy.is_none()
+        && (kind.guards_tables || fences_account(spec.type_));
     Some(format!(
         "{text}{}",
         if can_open {

@@ -202,7 +202,7 @@ impl Coverages {
             coverages.extend(coverage.map(|coverage| (key.clone(), coverage)));
         }
 
-        let specs = specs.filter(|(_, spec)| spec.declares(|kind| kind.has_rbac_coverage));
+        let specs = specs.filter(|(_, spec)| spec.object_settings().is_some());
         for ((namespace, name), spec) in specs.clone() {
             let guard = Guard::new(namespace, name, spec, !spec.observes());
             let by_selector = selector_guard_ids(namespace, spec);

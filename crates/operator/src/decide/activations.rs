@@ -4,7 +4,7 @@ use fencedlock_core::{
     api::{
         Fence, LockClass, Reacquire, WriteBoundary,
         conditions::reason,
-        kinds::{BoundaryTypeExt, PodIdentity, WriteBoundarySpecExt},
+        kinds::{PodIdentity, WriteBoundarySpecExt, needs_restart_drain},
     },
     epoch::{
         grant, recent,
@@ -106,7 +106,7 @@ fn restart_drain_end(
 ) -> Option<Timestamp> {
     let spec = entry
         .spec()
-        .filter(|spec| spec.type_.kind().needs_restart_drain && !spec.observes())?;
+        .filter(|spec| needs_restart_drain(spec.type_) && !spec.observes())?;
     let declared = spec
         .pod_identity()
         .filter(|declared| declared.reacquire == Reacquire::NewProcess)?;

@@ -499,7 +499,7 @@ fn last_known_fence(
 
     // A fence that was read but not activated has no generation. It has a time only if it was closed at a guard of
     // Kubernetes objects, where the wait for a restarted pod depends on that.
-    let is_closed = holder.is_empty() && boundary.spec.declares(|kind| kind.needs_restart_drain);
+    let is_closed = holder.is_empty() && boundary.spec.object_settings().is_some();
     let activated_at = is_closed.then(|| Time(truncate_to_seconds(now)));
 
     before.filter(is_same).or(Some(Fence {

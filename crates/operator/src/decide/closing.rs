@@ -4,7 +4,7 @@
 //! owner's and below the successor's.
 
 use fencedlock_core::{
-    api::{Fence, FencedLockStatus, kinds::BoundaryTypeExt},
+    api::{Fence, FencedLockStatus, kinds::needs_password_hash},
     epoch::{
         Epoch,
         grant::{GrantDecision, GrantOutcome},
@@ -48,8 +48,8 @@ fn blocked_fence<'a>(
         .and_then(|status| status.epoch);
     let is_admitted = recorded == Some(grant.epoch)
         && observed.activations.get(&entry.name) == Some(&ActivationState::Done);
-    let lacks_password = entry.spec()?.type_.kind().needs_password_hash
-        && password_hash(grant.holder.as_str()).is_none();
+    let lacks_password =
+        needs_password_hash(entry.spec()?.type_) && password_hash(grant.holder.as_str()).is_none();
 
     open_fence(observed, entry).filter(|_| {
         !is_admitted && (lacks_password || held_back(entry, observed, grant, recent).is_some())

@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use fencedlock_core::api::{
-    BoundaryType, FencedLock, WriteBoundary,
-    kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
-};
+use fencedlock_core::api::{BoundaryType, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt};
 use fencedlock_rules::{conditions::ActivationState, evidence::Evidence, transactions};
 use fencedlock_store::{Owner, fence::owner};
 use k8s_openapi::jiff::Timestamp;
@@ -59,8 +56,7 @@ pub(super) async fn fenced_account(shard: &Shard, lock: &ObjectKey) -> Option<St
     wait_until_started(&shard.caches.watches.boundaries)
         .await
         .ok()?;
-    let key = BoundaryType::all_with(|kind| kind.fences_account)
-        .find_map(|type_| shard.boundary_of_type(lock, type_))?;
+    let key = shard.boundary_of_type(lock, BoundaryType::ServiceAccount)?;
 
     shard
         .caches
@@ -205,7 +201,7 @@ fn state(
 fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
     let mut evidence = evidence(shard, boundary, Timestamp::now());
     if let Evidence::Seen(seen) = &mut evidence
-        && boundary.spec.declares(|kind| kind.needs_published_proof)
+        && boundary.spec.fenced_account().is_some()
         && !has_published_proof(boundary)
     {
         seen.proof = None;

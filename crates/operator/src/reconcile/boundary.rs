@@ -292,7 +292,7 @@ fn record_guard(shard: &Shard, boundary: &WriteBoundary, status: &WriteBoundaryS
 fn publish_guard(shard: &Shard, key: &ObjectKey, observed: &BoundarySnapshot<'_>, is_proven: bool) {
     let spec = &observed.boundary.spec;
     let (namespace, name) = key.parts();
-    let ids = if spec.declares(|kind| kind.fences_account) {
+    let ids = if spec.fenced_account().is_some() {
         observed
             .coverage
             .iter()

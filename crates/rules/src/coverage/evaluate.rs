@@ -204,11 +204,9 @@ fn classify(
     // owner.
     let is_same_lock = |guard: &Guard| guard.has_lock_of(&own_guard);
     let account_guard = match permissions.writers.as_slice() {
-        [writer] if spec.declares(|kind| kind.has_rbac_coverage) => {
-            guards(&GuardId::account(writer))
-                .into_iter()
-                .find(is_same_lock)
-        }
+        [writer] if spec.object_settings().is_some() => guards(&GuardId::account(writer))
+            .into_iter()
+            .find(is_same_lock),
         _ => None,
     };
 

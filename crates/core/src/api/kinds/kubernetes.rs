@@ -5,7 +5,9 @@ use super::{
     traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
 use crate::api::{
-    kubernetes::KubernetesBoundary, postgres::Connection, write_boundary::WriteBoundarySpec,
+    kubernetes::KubernetesBoundary,
+    postgres::Connection,
+    write_boundary::{BoundaryType, WriteBoundarySpec},
 };
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
@@ -15,20 +17,11 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     is_outside_cluster: false,
     has_standbys: false,
     guards_tables: false,
-    guards_ledgers: false,
-    fences_account: false,
-    has_rbac_coverage: true,
     issues_epochs: false,
-    accepts_tokens: false,
     needs_worker_credential: false,
-    needs_password_hash: false,
-    drains_requests: false,
-    needs_restart_drain: true,
-    needs_published_proof: false,
     enforces_without_activation: false,
     observes_without_activation: false,
     may_stay_closed: false,
-    explains_limits: false,
     observation: ObserveBehaviour::WarnsWriters,
     after_deletion: AfterDeletion::EndsWithNamespace,
     rollback_cause: "cluster was restored",
@@ -48,6 +41,12 @@ fn removal(GuardNames { boundary, .. }: GuardNames<'_>) -> String {
         "remove the guard from the objects with the label fencedlock.dev/boundary={boundary}, as the \
          manual's page on Kubernetes objects describes"
     )
+}
+
+/// Whether the operator has to delay an activation after the owner's pod restarted. A guard of Kubernetes objects
+/// would take a request of the former process for the new one's.
+pub fn needs_restart_drain(type_: BoundaryType) -> bool {
+    type_ == BoundaryType::Kubernetes
 }
 
 /// A resource with its API group, as kubectl spells it.

@@ -1,6 +1,6 @@
 //! How a lock's coordinator works with the capabilities of its boundaries.
 
-use super::registration::BoundaryTypeExt;
+use super::{postgres::accepts_tokens, redis::needs_password_hash, registration::BoundaryTypeExt};
 use crate::api::{
     additions::ReceiverCheck,
     fenced_lock::{EpochSource, FencedLockSpec, FencedLockStatus, TokenKind},
@@ -13,9 +13,7 @@ impl FencedLockStatus {
     pub fn is_enforced_at_redis(&self) -> bool {
         self.boundaries.iter().any(|boundary| {
             boundary.mode == Some(GuardMode::Enforce)
-                && boundary
-                    .type_
-                    .is_some_and(|type_| type_.kind().needs_password_hash)
+                && boundary.type_.is_some_and(needs_password_hash)
         })
     }
 }
@@ -37,8 +35,8 @@ impl FencedLockSpec {
             .external
             .as_ref()
             .is_some_and(|external| external.token == TokenKind::Ordered);
-        let accepts_tokens = boundary.type_.kind().accepts_tokens && !boundary.is_conditional();
-        self.is_keyed_at(boundary) || is_ordered && accepts_tokens
+        let is_accepted = accepts_tokens(boundary.type_) && !boundary.is_conditional();
+        self.is_keyed_at(boundary) || is_ordered && is_accepted
     }
 
     /// Whether a grant has to be activated at this boundary.

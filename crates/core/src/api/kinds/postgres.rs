@@ -7,7 +7,7 @@ use super::{
 };
 use crate::api::{
     postgres::{Connection, PostgresBoundary, PostgresBoundaryExt},
-    write_boundary::WriteBoundarySpec,
+    write_boundary::{BoundaryType, WriteBoundarySpec},
 };
 
 /// The first remedy for an unordered token. It needs a PostgreSQL guard.
@@ -21,20 +21,11 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     is_outside_cluster: true,
     has_standbys: true,
     guards_tables: true,
-    guards_ledgers: true,
-    fences_account: false,
-    has_rbac_coverage: false,
     issues_epochs: true,
-    accepts_tokens: true,
     needs_worker_credential: true,
-    needs_password_hash: false,
-    drains_requests: false,
-    needs_restart_drain: false,
-    needs_published_proof: false,
     enforces_without_activation: true,
     observes_without_activation: true,
     may_stay_closed: true,
-    explains_limits: false,
     observation: ObserveBehaviour::CountsWrites,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: sql::ROLLBACK_CAUSE,
@@ -42,6 +33,17 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     removal: removal_command,
     orphaned: sql::ORPHANED,
 };
+
+/// Whether owners of a lock outside Kubernetes can take the fence with their ordered token. Only a PostgreSQL guard
+/// accepts one.
+pub fn accepts_tokens(type_: BoundaryType) -> bool {
+    type_ == BoundaryType::Postgres
+}
+
+/// Whether the spec has the section of a guard that can protect the table of an operation ledger.
+pub(super) fn can_guard_ledger(spec: &WriteBoundarySpec) -> bool {
+    spec.postgres.is_some()
+}
 
 impl Section for PostgresBoundary {
     fn protected(&self) -> Protected<'_> {

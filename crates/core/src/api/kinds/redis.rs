@@ -10,7 +10,7 @@ use super::{
 use crate::api::{
     postgres::Connection,
     redis::RedisBoundary,
-    write_boundary::{StoreIdExt, WriteBoundarySpec},
+    write_boundary::{BoundaryType, StoreIdExt, WriteBoundarySpec},
 };
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
@@ -20,20 +20,11 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     is_outside_cluster: true,
     has_standbys: true,
     guards_tables: false,
-    guards_ledgers: false,
-    fences_account: false,
-    has_rbac_coverage: false,
     issues_epochs: false,
-    accepts_tokens: false,
     needs_worker_credential: true,
-    needs_password_hash: true,
-    drains_requests: false,
-    needs_restart_drain: false,
-    needs_published_proof: false,
     enforces_without_activation: false,
     observes_without_activation: false,
     may_stay_closed: false,
-    explains_limits: false,
     observation: ObserveBehaviour::ListsUsers,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: "server was restarted, restored or failed over",
@@ -44,6 +35,11 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
 
 fn removal(names: GuardNames<'_>) -> String {
     format!("{} --lock {}", removal_command(names), names.lock)
+}
+
+/// Whether the guard admits only an owner whose identity ends in the hash of a password, as a Redis guard does.
+pub fn needs_password_hash(type_: BoundaryType) -> bool {
+    type_ == BoundaryType::Redis
 }
 
 impl Section for RedisBoundary {

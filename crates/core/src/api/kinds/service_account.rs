@@ -6,8 +6,9 @@ use super::{
     traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
 use crate::api::{
-    postgres::Connection, service_account::ServiceAccountBoundary,
-    write_boundary::WriteBoundarySpec,
+    postgres::Connection,
+    service_account::ServiceAccountBoundary,
+    write_boundary::{BoundaryType, WriteBoundarySpec},
 };
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
@@ -17,20 +18,11 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     is_outside_cluster: false,
     has_standbys: false,
     guards_tables: false,
-    guards_ledgers: false,
-    fences_account: true,
-    has_rbac_coverage: false,
     issues_epochs: false,
-    accepts_tokens: false,
     needs_worker_credential: false,
-    needs_password_hash: false,
-    drains_requests: true,
-    needs_restart_drain: false,
-    needs_published_proof: true,
     enforces_without_activation: false,
     observes_without_activation: true,
     may_stay_closed: false,
-    explains_limits: true,
     observation: ObserveBehaviour::WarnsPods,
     after_deletion: AfterDeletion::Opens,
     rollback_cause: "cluster was restored",
@@ -42,6 +34,11 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
 fn removal(_: GuardNames<'_>) -> String {
     "remove the account from the chart's guard.writers, unless a running operator opens the guard"
         .to_owned()
+}
+
+/// Whether the guard fences every write of an account, whatever the target.
+pub fn fences_account(type_: BoundaryType) -> bool {
+    type_ == BoundaryType::ServiceAccount
 }
 
 impl Section for ServiceAccountBoundary {

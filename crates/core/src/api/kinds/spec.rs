@@ -1,6 +1,7 @@
 //! What one boundary declares, whatever its type. Start with [`WriteBoundarySpecExt`].
 
 use super::{
+    postgres::can_guard_ledger,
     registration::{BoundaryTypeExt, section},
     section::{ExclusiveTarget, Protected, Section},
     traits::{BoundaryTraits, ObserveBehaviour},
@@ -243,7 +244,7 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     }
 
     fn guards_ledger(&self, ledger: &Ledger) -> bool {
-        self.declares(|kind| kind.guards_ledgers)
+        can_guard_ledger(self)
             && !self.is_conditional()
             && self
                 .sql_tables()

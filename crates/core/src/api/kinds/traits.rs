@@ -1,6 +1,7 @@
 //! The questions that every type of boundary answers. Start with [`BoundaryTraits`].
 
-/// The capabilities and message fragments of a boundary type.
+/// The capabilities and message fragments of a boundary type. A capability that only one type has is not listed
+/// here, but in the module of that type.
 #[derive(Clone, Copy, Debug)]
 #[expect(
     clippy::struct_excessive_bools,
@@ -20,36 +21,16 @@ pub struct BoundaryTraits {
     pub has_standbys: bool,
     /// Whether its targets are tables in a SQL database.
     pub guards_tables: bool,
-    /// Whether its guard can protect the table of an operation ledger.
-    pub guards_ledgers: bool,
-    /// Whether it fences every write of an account, whatever the target.
-    pub fences_account: bool,
-    /// Whether its coverage compares its targets with the RBAC permissions of the workers' ServiceAccounts.
-    pub has_rbac_coverage: bool,
     /// Whether its guard can issue the epochs of a lock outside Kubernetes, and keep a fence per key.
     pub issues_epochs: bool,
-    /// Whether owners of a lock outside Kubernetes can take its guard's fence with their ordered token.
-    pub accepts_tokens: bool,
     /// Whether a worker needs a claim or a login that `fencedlock run` can pass to it.
     pub needs_worker_credential: bool,
-    /// Whether its guard admits only a holder whose identity ends in the hash of a password.
-    pub needs_password_hash: bool,
-    /// Whether an activation may wait for the requests of former owners that are still in flight.
-    pub drains_requests: bool,
-    /// Whether the operator has to delay an activation after the owner's pod restarted, because the guard would
-    /// take a request of the former process for the new one's.
-    pub needs_restart_drain: bool,
-    /// Whether any replica of the operator may withdraw a proof, which therefore counts only while the status
-    /// contains it.
-    pub needs_published_proof: bool,
     /// Whether its guard can begin to enforce without an activation.
     pub enforces_without_activation: bool,
     /// Whether its guard can stop enforcing without an activation.
     pub observes_without_activation: bool,
     /// Whether opening also succeeds for the guard of an earlier boundary of the same name, which stays closed.
     pub may_stay_closed: bool,
-    /// Whether the detail of each of its limits names a remedy.
-    pub explains_limits: bool,
     /// What its guard does in mode Observe.
     pub observation: ObserveBehaviour,
     /// What becomes of its guard when the WriteBoundary is deleted.

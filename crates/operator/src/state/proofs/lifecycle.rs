@@ -370,9 +370,9 @@ impl Lifecycle {
             &mut self.publication.has_proof,
             has_published_proof(boundary),
         );
-        let is_withdrawn = had_proof
-            && !self.publication.has_proof
-            && boundary.spec.declares(|kind| kind.needs_published_proof);
+        // Any replica may withdraw the proof of a ServiceAccount boundary.
+        let is_withdrawn =
+            had_proof && !self.publication.has_proof && boundary.spec.fenced_account().is_some();
         if is_withdrawn && self.evidence.proven.is_some() {
             self.withdraw("another operator replica withdrew the proof", now);
         }
