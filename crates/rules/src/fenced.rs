@@ -53,6 +53,8 @@ pub struct Fencing {
     pub message: String,
     /// The earliest expiry of a proof behind the result.
     pub until: Option<Timestamp>,
+    /// Whether the lock is not fenced only because a guard that enforces has no current proof.
+    pub may_still_refuse: bool,
 }
 
 impl Fencing {
@@ -63,6 +65,7 @@ impl Fencing {
             reason,
             message: message.into(),
             until: None,
+            may_still_refuse: false,
         }
     }
 
@@ -275,14 +278,14 @@ pub fn evaluate(
     if guarded.is_empty() {
         let first = unguarded.into_iter().next();
         let (reason, message) = first.unwrap_or_else(|| without_guard(facts, &declared));
-        return Fencing::no(
-            reason,
-            if may_all_refuse {
-                format!("{MAY_STILL_REFUSE}: {message}")
-            } else {
-                message
-            },
-        );
+        if !may_all_refuse {
+            return Fencing::no(reason, message);
+        }
+
+        return Fencing {
+            may_still_refuse: true,
+            ..Fencing::no(reason, format!("{MAY_STILL_REFUSE}: {message}"))
+        };
     }
 
     // A fault of the lock itself, such as an unordered token or a rollback, defeats every guard.
@@ -313,6 +316,7 @@ pub fn evaluate(
         reason,
         message,
         until: own.until,
+        may_still_refuse: false,
     }
 }
 

@@ -63,7 +63,8 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
         }
     }
 
-    problems::of_lock(&details.lock, status, inherited)
+    let findings = problems::LockFindings::from_status(status);
+    problems::of_lock(&details.lock, status, &findings, inherited)
 }
 
 /// A problem for each reason why no operator keeps the lock's status current.

@@ -93,6 +93,8 @@ pub(crate) struct BoundarySnapshot<'a> {
 pub(crate) struct BoundaryDecision {
     /// The next status.
     pub status: WriteBoundaryStatus,
+    /// The verdict in the next status, with its whole message.
+    pub(crate) evaluation: fencedlock_rules::boundary::BoundaryEvaluation,
     /// Events to write.
     pub(crate) announcements: Vec<EventDraft>,
     /// The number of refused writes that this status is the first to count.
@@ -159,6 +161,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
             .flatten()
             .min(),
         status,
+        evaluation,
     }
 }
 
@@ -722,6 +725,7 @@ mod tests {
                 needs_reactivation: false,
                 is_guard_proven: true,
                 until: None,
+                ..decide(&observed(&boundary.clone().into(), &lock))
             };
             let now = Timestamp::from_second(second).unwrap();
             only_reports_takeover(

@@ -25,7 +25,7 @@ use self::{
     epochs::plan_epochs,
     progress::{obsolete_activations, plan_activations},
     reads::required_read,
-    status::{next_additions, next_status},
+    status::{findings, next_additions, next_status},
 };
 use super::{
     activations::{fences_to_raise, next_restart_drain_end},
@@ -97,6 +97,7 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         }
     }
 
+    let findings = findings(observed, &epochs, &activations, &assessment);
     let drained_at = next_restart_drain_end(observed, status.grant.as_ref(), &status.recent_owners);
     LockDecision {
         announcements,
@@ -114,7 +115,7 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         needs: required_read(observed, &before, &status, &epochs.changes),
         reserve: epochs.reserve,
         grant: epochs.decision,
-        additions: next_additions(observed, context, &status, &assessment),
+        additions: next_additions(observed, context, &status, &assessment, &findings),
         obsolete_activations: obsolete_activations(observed, &before),
         status,
     }

@@ -5,18 +5,19 @@ use fencedlock_core::{
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::{
+    boundary::BoundaryEvaluation,
     coverage::Gaps,
     problems,
     problems::{
-        BOUNDARY_BOUNDS, Checks,
+        BOUNDARY_BOUNDS, BoundaryFindings, BoundaryResults, Checks,
         predicted::{StoreReading, note_unchecked_store},
     },
-    recorded_findings, refusals,
+    refusals,
     shared_writer::SharedWriter,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
-use super::{boundary::BoundarySnapshot, installation::note_hidden_problems};
+use super::{boundary::BoundarySnapshot, installation::note_hidden_problems, observing};
 
 /// What the problems depend on, besides the boundary's snapshot.
 pub(crate) struct ProblemFacts {
@@ -37,6 +38,7 @@ pub(crate) struct ProblemFacts {
 pub(crate) fn of_boundary(
     observed: &BoundarySnapshot<'_>,
     facts: &ProblemFacts,
+    evaluation: &BoundaryEvaluation,
     status: &WriteBoundaryStatus,
     next: &BoundaryStatusAdditions,
 ) -> Vec<Problem> {
@@ -52,7 +54,6 @@ pub(crate) fn of_boundary(
         return next.problems.clone();
     }
 
-    let seen = observed.evidence.seen();
     let lockout = refusals::lockout(boundary, &next.refusals, observed.now);
     // Workers that own both locks are not refused, so two guards that enforce are reported only with a lock-out.
     let shared_writer = facts
@@ -66,21 +67,15 @@ pub(crate) fn of_boundary(
         shared_writer,
         refuses_by: boundary.additions.spec.external.refuses_by,
         field_errors: &observed.field_errors,
-        is_examined: seen.is_some_and(|seen| seen.examined),
         gaps: facts.gaps.as_ref(),
         other_locks: &facts.other_locks,
         operator: facts.operator.as_deref(),
     };
 
-    let mut problems = match (seen, &facts.preview) {
-        (Some(seen), _) => problems::of_boundary(boundary, status, &seen.findings, &checks),
-        (None, Some(preview)) => preview.problems(boundary, status, &checks, observed.now),
-        (None, None) => problems::of_boundary(
-            boundary,
-            status,
-            &recorded_findings::limits(status),
-            &checks,
-        ),
+    let findings = findings(observed, evaluation);
+    let mut problems = match (observed.evidence.seen(), &facts.preview) {
+        (None, Some(preview)) => preview.problems(boundary, findings, &checks, observed.now),
+        _ => problems::of_boundary(boundary, &findings, &checks),
     };
 
     note_unchecked_store(boundary, &mut problems);
@@ -92,6 +87,22 @@ pub(crate) fn of_boundary(
         problems::bounded(problems, BOUNDARY_BOUNDS),
         next.checked_at.as_ref().map_or(observed.now, |time| time.0),
     )
+}
+
+/// The findings among the results that the boundary's conditions derive from.
+fn findings(observed: &BoundarySnapshot<'_>, evaluation: &BoundaryEvaluation) -> BoundaryFindings {
+    let observing = observed.last.as_deref().map(observing::findings);
+    let results = BoundaryResults {
+        evaluation,
+        evidence: &observed.evidence,
+        health: &observed.health,
+        coverage: observed.coverage.as_ref(),
+        observing: observing.as_ref(),
+        reconciled: observed.reconciled.as_ref(),
+        now: observed.now,
+    };
+
+    BoundaryFindings::new(observed.boundary, &results)
 }
 
 /// Sets `checkedAt` of the problems that have none.

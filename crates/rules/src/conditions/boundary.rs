@@ -18,6 +18,9 @@ use crate::{
     lock::is_pending,
 };
 
+/// The most bytes of `spec.riskAcceptance.acceptedBy` that a message quotes.
+const MAX_ACCEPTED_BY: usize = 80;
+
 /// The conditions of a boundary. `is_keyed` means that the boundary's database issues the lock's epochs.
 pub fn boundary(
     facts: &BoundaryFacts<'_>,
@@ -91,32 +94,43 @@ fn display_order(condition: &Condition) -> usize {
 }
 
 fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) -> ConditionDraft {
-    let accepted_by = shorten(&accepted.accepted_by, 80);
+    let kind = on_boundary::ACCEPTANCE_LASTS;
+    if let Some((reason, message)) = expiry_warning(accepted, term) {
+        return ConditionDraft::new(kind, false, reason, message);
+    }
+
+    let accepted_by = shorten(&accepted.accepted_by, MAX_ACCEPTED_BY);
+    let message = format!(
+        "{accepted_by} accepts the risk until {}",
+        accepted.expires.0
+    );
+    ConditionDraft::new(kind, true, reason::RISK_ACCEPTED, message)
+}
+
+/// The reason and the message for a risk acceptance that has expired, or soon will.
+pub(crate) fn expiry_warning(
+    accepted: &RiskAcceptance,
+    term: acceptance::ExpiryState,
+) -> Option<(&'static str, String)> {
+    let accepted_by = shorten(&accepted.accepted_by, MAX_ACCEPTED_BY);
     let expires = accepted.expires.0;
-    let (lasts, reason, message) = match term {
-        acceptance::ExpiryState::Lasts => (
-            true,
-            reason::RISK_ACCEPTED,
-            format!("{accepted_by} accepts the risk until {expires}"),
-        ),
-        acceptance::ExpiryState::EndsSoon => (
-            false,
+
+    match term {
+        acceptance::ExpiryState::Lasts => None,
+        acceptance::ExpiryState::EndsSoon => Some((
             reason::RISK_ACCEPTANCE_EXPIRES_SOON,
             format!(
                 "the risk acceptance by {accepted_by} expires on {expires}: renew spec.riskAcceptance, or \
                  use a receiver that can refuse writes"
             ),
-        ),
-        acceptance::ExpiryState::Ended => (
-            false,
+        )),
+        acceptance::ExpiryState::Ended => Some((
             reason::RISK_ACCEPTANCE_EXPIRED,
             format!(
                 "the risk acceptance by {accepted_by} expired on {expires}: renew spec.riskAcceptance"
             ),
-        ),
-    };
-
-    ConditionDraft::new(on_boundary::ACCEPTANCE_LASTS, lasts, reason, message)
+        )),
+    }
 }
 
 /// The conditions about the guard itself, in the order in which they are shown.
@@ -174,13 +188,7 @@ fn conditions_before_first_proof(
         .map(unknown)
         .collect();
 
-    if let Evidence::Seen(observed) = facts.evidence
-        && let Some((reason, cause)) = observed.findings.unproven_cause()
-        && !matches!(
-            reason,
-            reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED
-        )
-    {
+    if let Some(cause) = first_proof_failure(facts.evidence) {
         drafts.retain(|draft| draft.type_ != on_boundary::GUARD_INSTALLED);
         drafts.push(ConditionDraft::new(
             on_boundary::GUARD_INSTALLED,
@@ -191,6 +199,17 @@ fn conditions_before_first_proof(
     }
 
     drafts
+}
+
+/// Why the first attempt at a proof failed, if that leaves it unknown whether the guard is installed.
+pub(crate) fn first_proof_failure(evidence: &Evidence) -> Option<&str> {
+    let (reason, cause) = evidence.seen()?.findings.unproven_cause()?;
+    let keeps_guard_state = matches!(
+        reason,
+        reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED
+    );
+
+    (!keeps_guard_state).then_some(cause)
 }
 
 /// The `GuardInstalled` condition.

@@ -33,19 +33,12 @@ pub fn of_boundary(
 ) -> Vec<ConditionDraft> {
     let reachable = match &health.answers {
         Some(Ok(())) => Some(store_answers()),
-        Some(Err(error)) => {
-            let message = format!(
-                "the store does not answer the operator ({}): check the server and the network. The last \
-                 proof counts until spec.proof.maxAge",
-                shorten(error, 240)
-            );
-            Some(ConditionDraft::new(
-                on_boundary::REACHABLE,
-                false,
-                reason::STORE_UNREACHABLE,
-                message,
-            ))
-        }
+        Some(Err(error)) => Some(ConditionDraft::new(
+            on_boundary::REACHABLE,
+            false,
+            reason::STORE_UNREACHABLE,
+            outage_message(error),
+        )),
         None => known_reachability(boundary, evidence),
     };
 
@@ -61,6 +54,15 @@ pub fn of_boundary(
     };
 
     reachable.into_iter().chain(can_terminate).collect()
+}
+
+/// Describes a store that has stopped answering with this error.
+pub(crate) fn outage_message(error: &str) -> String {
+    format!(
+        "the store does not answer the operator ({}): check the server and the network. The last \
+         proof counts until spec.proof.maxAge",
+        shorten(error, 240)
+    )
 }
 
 /// The conditions that a lock takes over from the statuses of its boundaries.

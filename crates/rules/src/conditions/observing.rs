@@ -74,18 +74,19 @@ pub fn of_boundary(
     conditions::merge(&recorded, drafts.collect(), generation, now)
 }
 
+/// Describes the logins that may write although the spec does not list them.
+pub(crate) fn unlisted_message(names: &str) -> String {
+    format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}")
+}
+
 fn writers_listed(logins: LoginComparison) -> ConditionDraft {
     match logins {
-        LoginComparison::Unlisted(names) => {
-            let message =
-                format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
-            ConditionDraft::new(
-                on_boundary::WRITERS_LISTED,
-                false,
-                reason::WRITER_NOT_LISTED,
-                message,
-            )
-        }
+        LoginComparison::Unlisted(names) => ConditionDraft::new(
+            on_boundary::WRITERS_LISTED,
+            false,
+            reason::WRITER_NOT_LISTED,
+            unlisted_message(&names),
+        ),
         LoginComparison::Listed {
             workers,
             administrators,

@@ -3,8 +3,8 @@
 use fencedlock_core::{
     api::{
         BoundaryVerdict, Fix, FixExt, LimitName, LimitNameExt, Problem, ProblemExt, ReceiverCheck,
-        WriteBoundary, WriteBoundaryStatus,
-        conditions::{MAX_MESSAGE, boundary as on_boundary, find, is_false, reason},
+        WriteBoundary,
+        conditions::{MAX_MESSAGE, reason},
         kinds::WriteBoundarySpecExt,
     },
     util::text::shorten,
@@ -12,6 +12,7 @@ use fencedlock_core::{
 use serde_json::json;
 
 use super::{
+    boundary_findings::BoundaryFindings,
     coverage,
     list::{self, Priority, urgency},
     setup,
@@ -20,7 +21,7 @@ use crate::{
     acceptance::{EXPIRY_TO_WRITE, with_required_fields},
     coverage::Gaps,
     finding::{Finding, Findings, Obstacle, Reason, acceptance_of},
-    placeholders, recorded_findings,
+    placeholders,
     schema::FieldError,
     typos,
 };
@@ -31,8 +32,6 @@ pub struct Checks<'a> {
     pub field_errors: &'a [FieldError],
     /// `spec.external.refusesBy`.
     pub refuses_by: Option<ReceiverCheck>,
-    /// Whether the findings come from the latest attempt at a proof. Otherwise the status may record further ones.
-    pub is_examined: bool,
     pub gaps: Option<&'a Gaps>,
     /// The operator's user name in Kubernetes.
     pub operator: Option<&'a str>,
@@ -44,30 +43,13 @@ pub struct Checks<'a> {
     pub other_locks: &'a [String],
 }
 
-/// The conditions that record the findings of an earlier attempt at a proof.
-const RECORDED_CONDITIONS: [&str; 3] = [
-    on_boundary::GUARD_INSTALLED,
-    on_boundary::BYPASS_FREE,
-    on_boundary::FENCE_DURABLE,
-];
-
-/// The other conditions that describe a problem when they are false. Each can outlast an attempt at a proof.
-const OTHER_CONDITIONS: [&str; 5] = [
-    on_boundary::REACHABLE,
-    on_boundary::WRITERS_LISTED,
-    on_boundary::CAN_TERMINATE_OWNER,
-    on_boundary::ACCEPTANCE_LASTS,
-    on_boundary::RECONCILED,
-];
-
 const OBSERVING: &str = "mode Observe refuses no writes: set spec.mode to Enforce once fencedlock status reports that \
                          as safe";
 
 /// Lists a boundary's problems, most urgent first. A verdict below `RiskAccepted` always has one.
 pub fn of_boundary(
     boundary: &WriteBoundary,
-    status: &WriteBoundaryStatus,
-    findings: &Findings,
+    findings: &BoundaryFindings,
     checks: &Checks<'_>,
 ) -> Vec<Problem> {
     let invalid = checks
@@ -76,11 +58,10 @@ pub fn of_boundary(
         .map(|error| Problem::new(reason::FIELD_INVALID, error.to_string()));
     let mut problems: Vec<_> = invalid.chain(of_spec(boundary, checks)).collect();
 
-    problems.extend(unaccepted_problems(boundary, findings));
+    problems.extend(unaccepted_problems(boundary, &findings.of_proof));
 
-    let verdict = of_verdict(status);
-    let unfinished = obstacle_to_proof(findings, verdict.as_ref())
-        .and_then(|cause| of_unfinished_check(boundary, status, cause, checks));
+    let unfinished = obstacle_to_proof(findings)
+        .and_then(|cause| of_unfinished_check(boundary, findings, cause, checks));
     let has_store_problem = unfinished
         .as_ref()
         .is_some_and(|problem| urgency(&problem.reason) == Priority::Store);
@@ -90,22 +71,22 @@ pub fn of_boundary(
         .then(|| Problem::new(reason::OBSERVING, OBSERVING));
     let further = unfinished
         .into_iter()
-        .chain(defects(findings))
-        .chain(of_conditions(status, checks, has_store_problem))
+        .chain(defects(&findings.of_proof))
+        .chain(lasting_problems(findings, has_store_problem))
         .chain(observing);
     for problem in further {
         add_if_new(&mut problems, problem);
     }
 
-    add_limits(boundary, status, findings, checks.gaps, &mut problems);
+    add_limits(boundary, findings, checks.gaps, &mut problems);
     if let Some(gaps) = checks.gaps {
         for problem in &mut problems {
             coverage::confirm_correction(boundary, gaps, problem);
         }
     }
 
-    if let Some(verdict) = verdict {
-        add_verdict(&mut problems, verdict);
+    if let Some(verdict) = &findings.of_verdict {
+        add_verdict(&mut problems, verdict.clone());
     }
 
     // Added only now, because they explain no verdict.
@@ -120,7 +101,7 @@ pub fn of_boundary(
 
     complete_fixes(boundary, checks.refuses_by, &mut problems);
     list::sort(&mut problems, |_| {
-        status.verdict == Some(BoundaryVerdict::Violated)
+        findings.verdict == Some(BoundaryVerdict::Violated)
     });
     problems
 }
@@ -139,15 +120,15 @@ fn unaccepted_problems(boundary: &WriteBoundary, findings: &Findings) -> Vec<Pro
 }
 
 /// Why there is no new proof: the cause among the findings, or else that of an inconclusive verdict.
-fn obstacle_to_proof<'a>(
-    findings: &'a Findings,
-    verdict: Option<&'a Problem>,
-) -> Option<(Obstacle, &'a str)> {
-    let recorded_cause = verdict
+fn obstacle_to_proof(findings: &BoundaryFindings) -> Option<(Obstacle, &str)> {
+    let recorded_cause = findings
+        .of_verdict
+        .as_ref()
         .filter(|verdict| verdict.reason == reason::INCONCLUSIVE)
         .map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
 
     findings
+        .of_proof
         .unproven()
         .map(|(obstacle, finding)| (obstacle, finding.message.as_str()))
         .or(recorded_cause)
@@ -169,48 +150,44 @@ fn defects(findings: &Findings) -> Vec<Problem> {
         .collect()
 }
 
-/// A problem for each false condition of the status.
-fn of_conditions(
-    status: &WriteBoundaryStatus,
-    checks: &Checks<'_>,
-    has_store_problem: bool,
-) -> Vec<Problem> {
-    RECORDED_CONDITIONS
-        .into_iter()
-        .filter(|_| !checks.is_examined)
-        .chain(OTHER_CONDITIONS)
-        .filter(|type_| is_false(&status.conditions, type_))
-        // A rejected certificate also makes the store look unreachable.
-        .filter(|type_| !(has_store_problem && *type_ == on_boundary::REACHABLE))
-        .filter_map(|type_| find(&status.conditions, type_))
-        .map(|condition| Problem::new(&condition.reason, &condition.message))
+/// The defects that another process has found, and the faults that can outlast an attempt at a proof.
+fn lasting_problems(findings: &BoundaryFindings, has_store_problem: bool) -> Vec<Problem> {
+    let (earlier, faults) = (&findings.earlier_defects, &findings.faults);
+    // A rejected certificate also makes the store look unreachable.
+    let outage = faults.outage.as_ref().filter(|_| !has_store_problem);
+
+    earlier
+        .guard
+        .iter()
+        .chain(&earlier.bypass)
+        .chain(&earlier.durability)
+        .chain(outage)
+        .chain(&faults.unlisted_writers)
+        .chain(&faults.termination)
+        .chain(&faults.expiry)
+        .chain(&faults.ledger)
+        .cloned()
         .collect()
 }
 
 /// Adds the limits that block the verdict, unless `problems` has them already.
 fn add_limits(
     boundary: &WriteBoundary,
-    status: &WriteBoundaryStatus,
-    findings: &Findings,
+    findings: &BoundaryFindings,
     gaps: Option<&Gaps>,
     problems: &mut Vec<Problem>,
 ) {
-    let is_accepted = |name| {
-        status
-            .limits
-            .iter()
-            .any(|limit| limit.name == name && limit.accepted)
-    };
     let limits = findings
+        .of_proof
         .limits()
-        .filter(|(name, _)| name.blocks() && !is_accepted(*name));
+        .filter(|(name, _)| name.blocks() && !findings.accepted.contains(name));
 
     for (name, limit) in limits {
         if problems
             .iter()
             .all(|known| known.reason != name.to_string())
         {
-            let described = of_limit(boundary, status, (name, limit), gaps, problems);
+            let described = of_limit(boundary, findings, (name, limit), gaps, problems);
             problems.extend(described);
         }
     }
@@ -238,16 +215,12 @@ pub fn current(boundary: &WriteBoundary, recorded: &[Problem]) -> Vec<Problem> {
         return Vec::new();
     };
 
+    let findings = BoundaryFindings::from_status(status);
     let mut problems = recorded.to_vec();
     if recorded.is_empty() {
-        problems = of_boundary(
-            boundary,
-            status,
-            &recorded_findings::limits(status),
-            &Checks::default(),
-        );
-    } else if let Some(verdict) =
-        of_verdict(status).filter(|verdict| verdict.reason == reason::GUARD_NOT_IN_FORCE)
+        problems = of_boundary(boundary, &findings, &Checks::default());
+    } else if let Some(verdict) = findings.of_verdict
+        && verdict.reason == reason::GUARD_NOT_IN_FORCE
     {
         add_if_new(&mut problems, verdict);
     }
@@ -284,20 +257,10 @@ pub(super) fn add_if_new(problems: &mut Vec<Problem>, problem: Problem) {
     }
 }
 
-/// The problem that a verdict below `RiskAccepted` states itself.
-fn of_verdict(status: &WriteBoundaryStatus) -> Option<Problem> {
-    status
-        .verdict
-        .filter(|verdict| *verdict < BoundaryVerdict::RiskAccepted)?;
-    let message =
-        find(&status.conditions, on_boundary::PROVEN).map_or("", |condition| &condition.message);
-    Some(Problem::new(status.reason.as_deref()?, message))
-}
-
 /// The problem of an attempt at a proof that met an obstacle, with the fix if the cause is a set-up mistake.
 fn of_unfinished_check(
     boundary: &WriteBoundary,
-    status: &WriteBoundaryStatus,
+    findings: &BoundaryFindings,
     (Obstacle { reason, fault }, cause): (Obstacle, &str),
     checks: &Checks<'_>,
 ) -> Option<Problem> {
@@ -305,9 +268,9 @@ fn of_unfinished_check(
         return Some(Problem::new(reason, cause));
     }
 
-    // A timeout is no problem while the last proof counts, and the condition `Reachable` describes an outage.
-    let matters = status.verdict < Some(BoundaryVerdict::RiskAccepted)
-        && !is_false(&status.conditions, on_boundary::REACHABLE);
+    // A timeout is no problem while the last proof counts, and an outage has a problem of its own.
+    let matters =
+        findings.verdict < Some(BoundaryVerdict::RiskAccepted) && findings.faults.outage.is_none();
     fault
         .and_then(|fault| setup::problem(boundary, (fault, cause), checks.operator))
         .or_else(|| matters.then(|| Problem::new(reason, cause)))
@@ -316,7 +279,7 @@ fn of_unfinished_check(
 /// The problems for one limit that is not accepted. `known` are those that are listed already.
 fn of_limit(
     boundary: &WriteBoundary,
-    status: &WriteBoundaryStatus,
+    findings: &BoundaryFindings,
     (name, limit): (LimitName, &Finding),
     gaps: Option<&Gaps>,
     known: &[Problem],
@@ -326,8 +289,8 @@ fn of_limit(
 
     let gaps =
         gaps.filter(|gaps| name == LimitName::WritesNotCovered && !gaps.unguarded.is_empty());
-    if let Some((gaps, coverage)) = gaps.zip(status.coverage.as_ref()) {
-        return coverage::uncovered(boundary, &coverage.writers, gaps, known);
+    if let Some((gaps, writers)) = gaps.zip(findings.writers.as_ref()) {
+        return coverage::uncovered(boundary, writers, gaps, known);
     }
 
     vec![match name {

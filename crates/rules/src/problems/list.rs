@@ -1,7 +1,7 @@
 //! The order and the size of a list of problems.
 
 use fencedlock_core::{
-    api::{Problem, ProblemExt, conditions::reason},
+    api::{Problem, ProblemExt, conditions, conditions::reason},
     util::text::{plural, printable, shorten},
 };
 
@@ -99,6 +99,15 @@ pub const LOCK_BOUNDS: Bounds = Bounds {
 
 /// The length limit of a message, in bytes.
 const MAX_MESSAGE: usize = 1024;
+
+/// A problem that a condition states too. Its message is shortened in the same way, so that a reader who has only the
+/// status gets the same problem.
+pub(super) fn brief_problem(reason: &str, message: &str) -> Problem {
+    Problem::new(
+        reason,
+        shorten(&printable(message), conditions::MAX_MESSAGE),
+    )
+}
 
 /// Makes a sorted list fit into a status. The last entry then counts the problems that were left out.
 pub fn bounded(mut problems: Vec<Problem>, bounds: Bounds) -> Vec<Problem> {

@@ -3,14 +3,17 @@
 use fencedlock_core::{
     api::{
         BoundaryVerdict, FencedLock, FencedLockStatus, Fix, FixExt, Identity, OwnerGrant, Problem,
-        ProblemExt, Verdict,
-        conditions::{find, is_false, lock as on_lock, reason},
+        ProblemExt, Verdict, conditions::reason,
     },
     util::text::is_dns_subdomain,
 };
 use serde_json::json;
 
-use super::list::{self, Priority, urgency};
+use super::{
+    boundary::add_if_new,
+    list::{self, Priority, urgency},
+    lock_findings::LockFindings,
+};
 use crate::{recorded, typos};
 
 /// A shorter suffix, as in `worker_1`, is part of the holder's name.
@@ -25,6 +28,7 @@ const RECREATES: &str = "An applied boundary is deleted and created again, so yo
 pub fn of_lock(
     lock: &FencedLock,
     status: &FencedLockStatus,
+    findings: &LockFindings,
     inherited: Vec<Problem>,
 ) -> Vec<Problem> {
     let Some(verdict) = status.verdict else {
@@ -50,14 +54,14 @@ pub fn of_lock(
                 .filter(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
         );
     } else {
-        problems.extend(registration(lock, status, &inherited));
+        problems.extend(registration(lock, status, findings, &inherited));
         problems.extend(inherited);
     }
 
-    problems.extend(stopped_owner(status, &problems));
+    problems.extend(stopped_owner(status, findings, &problems));
 
-    add_false_conditions(status, &mut problems);
-    problems.extend(unexplained_verdict(status, &problems));
+    add_faults(findings, &mut problems);
+    problems.extend(unexplained_verdict(status, findings, &problems));
 
     list::sort(&mut problems, |problem| {
         let entry = status
@@ -67,33 +71,28 @@ pub fn of_lock(
         entry.is_some_and(|entry| entry.verdict == Some(BoundaryVerdict::Violated))
     });
 
-    if let Some(first) = problems
-        .first_mut()
-        .filter(|_| recorded::may_still_refuse(status))
-    {
+    if let Some(first) = problems.first_mut().filter(|_| findings.may_still_refuse) {
         recorded::note_possible_refusal(first);
     }
 
     problems
 }
 
-/// Adds a rollback and the warnings among the lock's conditions, unless `problems` describes them already.
-fn add_false_conditions(status: &FencedLockStatus, problems: &mut Vec<Problem>) {
-    let rollback = find(&status.conditions, on_lock::EPOCH_MONOTONIC)
-        .filter(|_| is_false(&status.conditions, on_lock::EPOCH_MONOTONIC));
+/// Adds a rollback and the faults of the stores and the Lease, unless `problems` describes them already.
+fn add_faults(findings: &LockFindings, problems: &mut Vec<Problem>) {
     let has_store_problem = problems
         .iter()
         .any(|problem| urgency(&problem.reason) == Priority::Store);
+    let outage = findings.outage.as_ref().filter(|_| !has_store_problem);
 
-    for condition in rollback.into_iter().chain(recorded::warnings(status)) {
-        let is_known = problems
-            .iter()
-            .any(|known| known.reason == condition.reason)
-            || has_store_problem && condition.type_ == on_lock::REACHABLE;
-        if !is_known {
-            let message = recorded::explanation(status, condition);
-            problems.push(Problem::new(&condition.reason, message));
-        }
+    let faults = findings
+        .rollback
+        .iter()
+        .chain(outage)
+        .chain(&findings.lapse)
+        .chain(&findings.termination);
+    for fault in faults {
+        add_if_new(problems, fault.clone());
     }
 }
 
@@ -101,10 +100,9 @@ fn add_false_conditions(status: &FencedLockStatus, problems: &mut Vec<Problem>) 
 fn registration(
     lock: &FencedLock,
     status: &FencedLockStatus,
+    findings: &LockFindings,
     inherited: &[Problem],
 ) -> Vec<Problem> {
-    let reports_missing = find(&status.conditions, on_lock::BOUNDARY_REGISTERED)
-        .is_some_and(|condition| condition.reason == reason::BOUNDARY_MISSING);
     let names = |is_listed: bool| -> Vec<&str> {
         let entries = status.boundaries.iter().filter(|entry| {
             lock.spec.write_boundaries.contains(&entry.name) == is_listed
@@ -115,7 +113,7 @@ fn registration(
 
     let mut missing = names(true);
     missing.retain(|name| {
-        reports_missing
+        findings.is_boundary_missing
             && inherited
                 .iter()
                 .all(|known| known.boundary.as_deref() != Some(name))
@@ -191,9 +189,13 @@ pub fn mistyped_lock(lock: &str, boundary: &str, typed: &str) -> Problem {
 }
 
 /// Describes an owner that may not work. It does not repeat a cause that is in `known`.
-fn stopped_owner(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem> {
+fn stopped_owner(
+    status: &FencedLockStatus,
+    findings: &LockFindings,
+    known: &[Problem],
+) -> Option<Problem> {
     let owner = status.owner.as_ref().filter(|_| is_owner_stopped(status))?;
-    let condition = find(&status.conditions, on_lock::EPOCH_ACTIVE)?;
+    let of_epoch = findings.of_epoch.as_ref()?;
 
     let is_cause = |problem: &Problem| {
         problem.boundary == owner.waits_for && urgency(&problem.reason) == Priority::Store
@@ -206,10 +208,10 @@ fn stopped_owner(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem
         Some(boundary) => {
             format!("the lock's owner cannot start until write boundary {boundary:?} is fixed")
         }
-        None => recorded::explanation(status, condition).to_owned(),
+        None => of_epoch.message.clone(),
     };
 
-    Some(Problem::new(&condition.reason, message))
+    Some(Problem::new(&of_epoch.reason, message))
 }
 
 fn is_owner_stopped(status: &FencedLockStatus) -> bool {
@@ -220,14 +222,19 @@ fn is_owner_stopped(status: &FencedLockStatus) -> bool {
 }
 
 /// The reason of a bad verdict, unless `known` describes it already.
-fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem> {
+fn unexplained_verdict(
+    status: &FencedLockStatus,
+    findings: &LockFindings,
+    known: &[Problem],
+) -> Option<Problem> {
     status.verdict.filter(|verdict| {
         !matches!(
             verdict,
             Verdict::Enforced | Verdict::RiskAccepted | Verdict::NotRequired
         )
     })?;
-    let reason = status.reason.as_deref()?;
+    let of_verdict = findings.of_verdict.as_ref()?;
+    let reason = of_verdict.reason.as_str();
 
     let has = |reason: &str| known.iter().any(|problem| problem.reason == reason);
     let is_explained = match reason {
@@ -247,9 +254,7 @@ fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<P
         _ => false,
     };
 
-    let message =
-        find(&status.conditions, on_lock::COMPLIANT).map_or("", |condition| &condition.message);
-    (!is_explained && !has(reason)).then(|| Problem::new(reason, message))
+    (!is_explained && !has(reason)).then(|| of_verdict.clone())
 }
 
 /// The holder's identity, without the random suffix if it has the form `<pod>_<suffix>`.

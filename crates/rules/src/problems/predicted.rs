@@ -5,8 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Coverage, Extended, FencedLock, Limit, LimitName, Problem, ProblemExt,
-        WriteBoundary, WriteBoundaryStatus,
+        BoundaryVerdict, Coverage, Extended, FencedLock, LimitName, Problem, ProblemExt,
+        WriteBoundary,
         conditions::{Truth, reason},
         kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
     },
@@ -17,13 +17,14 @@ use kube::ResourceExt;
 
 use super::{
     boundary::{Checks, add_if_new, complete_fixes, of_boundary},
+    boundary_findings::{BoundaryFindings, EarlierDefects, accepted_limits},
     list::{self, Priority, urgency},
     lock::{mistyped_lock, of_registration},
     setup,
 };
 use crate::{
     SetupFault,
-    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, is_accepted},
+    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state},
     boundary::{self, BoundaryEvaluation, BoundaryVerdictInput, Evidence, LockState},
     coverage::{Gaps, limit_detail},
     finding::{Finding, Findings},
@@ -59,11 +60,12 @@ pub fn has_database_guard(boundary: &WriteBoundary) -> bool {
 }
 
 impl StoreReading {
-    /// Lists the problems of a boundary that has this `status`, and that the operator has not tried to prove.
+    /// Lists the problems of a boundary that the operator has not tried to prove. The reading replaces what
+    /// `known` says about the guard and its limits.
     pub fn problems(
         &self,
         boundary: &WriteBoundary,
-        status: &WriteBoundaryStatus,
+        known: BoundaryFindings,
         checks: &Checks<'_>,
         now: Timestamp,
     ) -> Vec<Problem> {
@@ -89,23 +91,18 @@ impl StoreReading {
             .extend(uncovered.map(|detail| Finding::limit(LimitName::WritesNotCovered, detail)));
         findings.extend(transactions::limit(spec));
 
-        let limit = |(name, _)| Limit {
-            name,
-            detail: String::new(),
-            accepted: is_accepted(spec, name, now),
-        };
-        let status = WriteBoundaryStatus {
-            limits: findings.limits().map(limit).collect(),
-            coverage: coverage.cloned(),
-            ..status.clone()
+        let findings = BoundaryFindings {
+            accepted: accepted_limits(boundary, &findings, now),
+            of_proof: findings,
+            writers: coverage.map(|coverage| coverage.writers.clone()),
+            earlier_defects: EarlierDefects::default(),
+            ..known
         };
 
         of_boundary(
             boundary,
-            &status,
             &findings,
             &Checks {
-                is_examined: true,
                 gaps,
                 operator,
                 ..*checks
@@ -160,7 +157,7 @@ impl Namespace {
             ..Checks::default()
         };
         let mut problems =
-            reading.problems(boundary, &WriteBoundaryStatus::default(), &checks, self.now);
+            reading.problems(boundary, BoundaryFindings::default(), &checks, self.now);
 
         let evaluation = self.evaluate(boundary);
         let is_fault = evaluation.verdict < BoundaryVerdict::RiskAccepted;

@@ -10,7 +10,6 @@ use crate::{
     coverage::{Gaps, GuardPlan},
     fenced::MAY_STILL_REFUSE,
     finding::Finding,
-    recorded_findings,
 };
 
 fn condition(type_: &str, reason: &str, message: &str) -> Value {
@@ -31,9 +30,9 @@ fn postgres(mode: &str, status: &Value) -> WriteBoundary {
 
 fn problems(boundary: &WriteBoundary, found: &[Finding], checks: &Checks<'_>) -> Vec<Problem> {
     let status = boundary.status.as_ref().unwrap();
-    let mut findings = recorded_findings::limits(status);
-    findings.extend(found.iter().cloned());
-    of_boundary(boundary, status, &findings, checks)
+    let mut findings = BoundaryFindings::from_status(status);
+    findings.of_proof.extend(found.iter().cloned());
+    of_boundary(boundary, &findings, checks)
 }
 
 fn reasons(problems: &[Problem]) -> Vec<&str> {
@@ -47,7 +46,8 @@ fn lock(status: &Value, inherited: Vec<Problem>) -> Vec<Problem> {
     let lock: FencedLock = serde_json::from_value(json!({"metadata": {}, "status": status,
         "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}, "writeBoundaries": ["db"]}}))
     .unwrap();
-    of_lock(&lock, lock.status.as_ref().unwrap(), inherited)
+    let status = lock.status.as_ref().unwrap();
+    of_lock(&lock, status, &LockFindings::from_status(status), inherited)
 }
 
 #[test]

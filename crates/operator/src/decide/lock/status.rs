@@ -14,7 +14,7 @@ use fencedlock_rules::{
     conditions::{self, ActivationState, LockFacts},
     fenced,
     lock::{BoundaryLookup, RequiredBoundary},
-    problems::{self, LOCK_BOUNDS},
+    problems::{self, LOCK_BOUNDS, LockFindings},
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
@@ -97,6 +97,7 @@ pub(super) fn next_additions(
     context: &LockContext,
     status: &FencedLockStatus,
     assessment: &Assessment,
+    findings: &LockFindings,
 ) -> LockAdditions {
     let mut additions = LockAdditions::default();
     let next = &mut additions.status;
@@ -106,7 +107,7 @@ pub(super) fn next_additions(
         next.valid_until = evaluation.until.map(|at| Time(truncate_to_seconds(at)));
     }
 
-    let problems = problems::of_lock(&observed.lock, status, context.boundary_problems.clone());
+    let problems = problems::of_lock(&observed.lock, status, findings, context.boundary_problems.clone());
     next.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
     next.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
     next.fenced_as = fenced::fenced_as(status).map(str::to_owned);
@@ -137,21 +138,59 @@ fn next_conditions(
     activations: &ActivationPlan<'_>,
     assessment: &Assessment,
 ) -> (Vec<Condition>, Option<Timestamp>) {
+    let Assessment {
+        fencing, health, ..
+    } = assessment;
+    let facts = lock_facts(observed, epochs, activations, assessment);
+
+    let (mut conditions, stalls_at) =
+        conditions::lock(&facts, fencing, &before.conditions, observed.now);
+    conditions.extend(merge(
+        &before.conditions,
+        health.clone(),
+        facts.generation,
+        observed.now,
+    ));
+
+    (conditions, stalls_at)
+}
+
+/// The findings that the lock's problems derive from.
+pub(super) fn findings(
+    observed: &LockSnapshot,
+    epochs: &EpochPlan,
+    activations: &ActivationPlan<'_>,
+    assessment: &Assessment,
+) -> LockFindings {
+    let facts = lock_facts(observed, epochs, activations, assessment);
+    let mut findings = LockFindings::new(&facts, &assessment.fencing, &assessment.health);
+    if observed.is_list_refused {
+        findings.report_refused_list();
+    }
+    findings
+}
+
+/// The inputs to the lock's conditions and problems.
+fn lock_facts<'a>(
+    observed: &'a LockSnapshot,
+    epochs: &'a EpochPlan,
+    activations: &ActivationPlan<'a>,
+    assessment: &'a Assessment,
+) -> LockFacts<'a> {
     let spec = &observed.lock.spec;
     let EpochPlan {
         decision, external, ..
     } = epochs;
     let Assessment {
         evaluation,
-        fencing,
         boundaries,
         ownership,
         owner,
         rollback,
-        health,
+        ..
     } = assessment;
 
-    let facts = LockFacts {
+    LockFacts {
         judgement: evaluation,
         class: spec.class,
         rollout: spec.rollout,
@@ -165,18 +204,7 @@ fn next_conditions(
             .and_then(|external| external.refused.as_deref()),
         not_carried_out: ineffective_revocation(observed, decision),
         generation: observed.lock.metadata.generation,
-    };
-
-    let (mut conditions, stalls_at) =
-        conditions::lock(&facts, fencing, &before.conditions, observed.now);
-    conditions.extend(merge(
-        &before.conditions,
-        health.clone(),
-        facts.generation,
-        observed.now,
-    ));
-
-    (conditions, stalls_at)
+    }
 }
 
 /// Changes the reason `BoundaryUnreadable` to `Forbidden`. The rules do not know why the boundaries are unreadable.
