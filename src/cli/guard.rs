@@ -5,7 +5,7 @@
 //! permanently, `open-copy` makes a restored test copy of a database writable, and `install-for-tests` gives a test
 //! database a guard of its own.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 
 use fencedlock_core::api::{WriteBoundarySpec, kinds::BoundaryTypeExt};
 use fencedlock_registry::manual_guards;
@@ -17,7 +17,7 @@ use fencedlock_store::{
 
 use super::{
     failure::{EXIT_PROBLEM_FOUND, Failure},
-    support::{boundary_selector::BoundarySelector, database::DatabaseArgs},
+    support::{boundary_selector::BoundarySelector, database::DatabaseArgs, prompt},
 };
 
 #[derive(Debug, clap::Args)]
@@ -204,7 +204,10 @@ async fn purge(
             "{effect}\n--purge also removes the fences and all other objects of the boundary, but no ledger. \
              Workers that still use a fencedlock library then fail."
         )?;
-        if !confirm_that_no_worker_uses_the_library()? {
+        if !prompt::confirm(
+            io::stdout(),
+            "Has the library been removed from every worker?",
+        )? {
             writeln!(
                 io::stdout(),
                 "Nothing was changed. Add --yes once no worker uses the library any more."
@@ -229,21 +232,6 @@ async fn purge(
     }
 
     Ok(0)
-}
-
-/// Without a terminal, the answer is no.
-fn confirm_that_no_worker_uses_the_library() -> io::Result<bool> {
-    if !io::stdin().is_terminal() {
-        return Ok(false);
-    }
-    write!(
-        io::stdout(),
-        "Has the library been removed from every worker? [y/N] "
-    )?;
-    io::stdout().flush()?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }
 
 fn print_removal(removal: &GuardRemoval) -> io::Result<()> {

@@ -1,7 +1,7 @@
 //! `fencedlock recover LOCK`: options, confirmation and output. The procedure is [`fencedlock_admin::recover`].
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, Write},
     time::Instant,
 };
 
@@ -18,8 +18,10 @@ use fencedlock_core::{
 
 use super::{
     failure::{EXIT_PROBLEM_FOUND, Failure},
-    support::{cluster::ClusterArgs, fencing_table, object_name::parse_lock},
+    support::{cluster::ClusterArgs, fencing_table, object_name::parse_lock, prompt},
 };
+
+const QUESTION: &str = "The writers must be stopped. Continue?";
 
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = LONG_HELP)]
@@ -91,7 +93,7 @@ async fn recover_all(args: &Args) -> Result<u8, Failure> {
         "These locks in namespace {namespace:?} have epochs. Their enforcing boundaries will refuse all earlier owners: {}\n",
         names.join(", ")
     )?;
-    if !args.yes && !prompt()? {
+    if !args.yes && !prompt::confirm(io::stdout(), QUESTION)? {
         writeln!(out, "Nothing was changed. Add --yes to do it.")?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
@@ -144,7 +146,7 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
             epoch_table(proposal)
         )?;
         writeln!(out, "{}\n\n{}\n", diagnosis(proposal), steps(proposal))?;
-        Ok(is_confirmed || prompt()?)
+        Ok(is_confirmed || prompt::confirm(io::stdout(), QUESTION)?)
     };
 
     let options = RecoveryOptions {
@@ -193,23 +195,6 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
     }
     print_lease_hint(&lock, &request.method)?;
     Ok(0)
-}
-
-/// Asks for confirmation. Without a terminal, the answer is no.
-fn prompt() -> io::Result<bool> {
-    if !io::stdin().is_terminal() {
-        return Ok(false);
-    }
-
-    write!(
-        io::stdout(),
-        "The writers must be stopped. Continue? [y/N] "
-    )?;
-    io::stdout().flush()?;
-
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }
 
 /// A table of every place that records an epoch of the lock.

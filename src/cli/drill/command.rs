@@ -13,7 +13,10 @@ use super::{
     args::{Args, Format},
     plan::Drill,
 };
-use crate::cli::failure::{EXIT_PROBLEM_FOUND, Failure};
+use crate::cli::{
+    failure::{EXIT_PROBLEM_FOUND, Failure},
+    support::prompt,
+};
 
 pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let drill = Drill::from_args(args)?;
@@ -85,10 +88,7 @@ fn confirm_remote_servers(routes: &[Route]) -> Result<(), Failure> {
         )));
     }
 
-    write!(io::stderr(), "warning: {warning}. Continue? [y/N] ")?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    if matches!(answer.trim(), "y" | "Y" | "yes") {
+    if prompt::confirm(io::stderr(), &format!("warning: {warning}. Continue?"))? {
         Ok(())
     } else {
         Err(Failure::Other("cancelled: nothing was run".into()))

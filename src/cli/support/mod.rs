@@ -8,4 +8,5 @@ pub(crate) mod fencing_table;
 pub(crate) mod fix_script;
 pub(crate) mod heartbeats;
 pub(crate) mod object_name;
+pub(crate) mod prompt;
 pub(crate) mod spec_patch;
