@@ -123,21 +123,20 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 
 fn print(args: &Print) -> Result<u8, Failure> {
     let has_setup_script = |spec: &WriteBoundarySpec| manual_guards::for_spec(spec).is_some();
-    let (namespace, boundary, spec, additions) = &args.selection.load(
+    let boundary = &args.selection.load(
         has_setup_script,
         "of type Postgres, MySQL or Redis whose guard fencedlock installs",
     )?;
+    let spec = &boundary.spec;
     let guard = manual_guards::for_spec(spec)
         .ok_or_else(|| Failure::Other(format!("type {} has no set-up script", spec.type_)))?;
 
     let request = SetupRequest {
-        namespace,
         boundary,
-        spec,
-        additions,
         operator: &args.operator_role,
         is_external_lock: args.external_lock,
-        has_database_epochs: args.database_epochs || transactions::are_declared(spec, additions),
+        has_database_epochs: args.database_epochs
+            || transactions::are_declared(spec, &boundary.additions.spec),
         worker_role: args.worker_role.as_deref(),
     };
     let script = guard.setup_script(&request).map_err(Failure::Other)?;

@@ -13,7 +13,10 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use fencedlock_audit::table;
 use fencedlock_client::ledger::{LedgerLocation, Roles, client::Effect};
 use fencedlock_core::{
-    api::{Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
+    api::{
+        Extended, Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec,
+        kinds::WriteBoundarySpecExt,
+    },
     util::text::{printable, shorten},
 };
 use fencedlock_postgres::ledger::read::{LedgerReader, Operation, OperationFilter};
@@ -133,15 +136,19 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 fn print(args: &Print) -> Result<u8, Failure> {
-    let (namespace, name, spec, _) = args.wanted.load(
+    let boundary = args.wanted.load(
         |spec| spec.ledger().is_some(),
         "with spec.external.ledger in it",
     )?;
-    let Some(ledger) = spec.ledger() else {
+    let Some(ledger) = boundary.spec.ledger() else {
         return Ok(0);
     };
 
-    let location = ledger_location(ledger, &namespace, &spec.lock_ref.name)?;
+    let (namespace, name) = (
+        boundary.namespace().unwrap_or_default(),
+        boundary.name_any(),
+    );
+    let location = ledger_location(ledger, &namespace, &boundary.spec.lock_ref.name)?;
     let roles = Roles {
         writers: &args.writer_role,
         settlers: &args.settler_role,
@@ -156,7 +163,8 @@ fn print(args: &Print) -> Result<u8, Failure> {
          recorded.\n",
         env!("CARGO_PKG_VERSION")
     )?;
-    write!(io::stdout(), "{}", location.script(&roles, key_ttl(&spec)))?;
+    let script = location.script(&roles, key_ttl(&boundary.spec));
+    write!(io::stdout(), "{script}")?;
     Ok(0)
 }
 
@@ -211,9 +219,9 @@ async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
 /// The ledger of the boundary that `--boundary` names, or of the only boundary that has one.
 fn select_ledger<'a>(
     target: &Target,
-    all: &'a [WriteBoundary],
+    all: &'a [Extended<WriteBoundary>],
 ) -> Result<Option<&'a Ledger>, Failure> {
-    let is_selected = |boundary: &&WriteBoundary| {
+    let is_selected = |boundary: &&Extended<WriteBoundary>| {
         let is_named = target
             .boundary
             .as_ref()

@@ -2,7 +2,9 @@
 
 use std::{net::TcpListener, sync::Arc};
 
-use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, Ledger, Problem, WriteBoundary};
+use fencedlock_core::api::{
+    BoundarySpecAdditions, Extended, FencedLock, Ledger, Problem, WriteBoundary,
+};
 use fencedlock_kubernetes::objects::Kubernetes;
 use fencedlock_memory::{Memory, MemoryBackends};
 use fencedlock_mysql::MySql;
@@ -136,12 +138,11 @@ struct ForeignBackends(Arc<dyn Backends>);
 impl internal::Backends for ForeignBackends {
     fn backend(
         &self,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
+        boundary: &Extended<WriteBoundary>,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn internal::Backend>> {
         self.0
-            .backend_with_additions(boundary, additions, lock)
+            .backend_with_additions(boundary, &boundary.additions.spec, lock)
             .map(for_operator)
     }
 
@@ -149,12 +150,10 @@ impl internal::Backends for ForeignBackends {
         self.0.backend(boundary).map(for_operator)
     }
 
-    fn opener(
-        &self,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
-    ) -> Option<Arc<dyn internal::Backend>> {
-        self.0.opener(boundary, additions).map(for_operator)
+    fn opener(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn internal::Backend>> {
+        self.0
+            .opener(boundary, &boundary.additions.spec)
+            .map(for_operator)
     }
 
     fn permission_reader(
@@ -352,6 +351,16 @@ impl Backends for MemoryBackends {
     }
 }
 
+/// Joins the two arguments in which the released trait passes a boundary.
+fn extended(
+    boundary: &WriteBoundary,
+    additions: &BoundarySpecAdditions,
+) -> Extended<WriteBoundary> {
+    let mut extended = Extended::from(boundary.clone());
+    extended.additions.spec = additions.clone();
+    extended
+}
+
 impl Backends for BuiltInBackends {
     fn backend(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
         self.backend_for_lock(boundary, None)
@@ -373,7 +382,7 @@ impl Backends for BuiltInBackends {
     ) -> Option<Arc<dyn Backend>> {
         Some(listed(
             boundary,
-            internal::Backends::backend(self, boundary, additions, lock)?,
+            internal::Backends::backend(self, &extended(boundary, additions), lock)?,
         ))
     }
 
@@ -384,7 +393,7 @@ impl Backends for BuiltInBackends {
     ) -> Option<Arc<dyn Backend>> {
         Some(listed(
             boundary,
-            internal::Backends::opener(self, boundary, additions)?,
+            internal::Backends::opener(self, &extended(boundary, additions))?,
         ))
     }
 

@@ -71,8 +71,7 @@ impl BoundaryEntry {
                 evidence,
                 has_backend,
             } => Internal::Present {
-                object,
-                refuses_by: None,
+                object: Arc::new(Arc::unwrap_or_clone(object).into()),
                 field_errors,
                 evidence: evidence.to_internal(),
                 has_backend,

@@ -620,8 +620,7 @@ struct NoBackends;
 impl fencedlock_store::Backends for NoBackends {
     fn backend(
         &self,
-        _: &fencedlock::api::WriteBoundary,
-        _: &fencedlock::api::BoundarySpecAdditions,
+        _: &fencedlock::api::Extended<fencedlock::api::WriteBoundary>,
         _: Option<&fencedlock::api::FencedLock>,
     ) -> Option<std::sync::Arc<dyn fencedlock_store::Backend>> {
         None

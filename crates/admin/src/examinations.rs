@@ -35,7 +35,7 @@ pub async fn examine(handle: &LockHandle, lock: &FencedLock) -> Result<Vec<Exami
         .collect();
 
     for boundary in handle.list_boundaries().await? {
-        boundaries.insert(boundary.name_any(), Some(boundary));
+        boundaries.insert(boundary.name_any(), Some(boundary.object));
     }
 
     Ok(join_all(

@@ -23,7 +23,7 @@ pub struct MissingStandbys {
 pub async fn find(handle: &LockHandle) -> Result<Vec<MissingStandbys>> {
     handle.get().await?;
 
-    let boundaries = handle.list_extended().await?;
+    let boundaries = handle.list_boundaries().await?;
     Ok(boundaries.iter().filter_map(missing_standbys).collect())
 }
 

@@ -95,25 +95,16 @@ impl LockHandle {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// Lists the boundaries that refer to this lock.
-    pub async fn list_boundaries(&self) -> Result<Vec<WriteBoundary>> {
-        Ok(self
-            .list_extended()
-            .await?
-            .into_iter()
-            .map(|boundary| boundary.object)
-            .collect())
-    }
-
     /// When each boundary's guard last saw a valid claim, for those that have recorded one.
     pub async fn last_claims(&self) -> Result<BTreeMap<String, Time>> {
-        let boundaries = self.list_extended().await?.into_iter();
+        let boundaries = self.list_boundaries().await?.into_iter();
         Ok(boundaries
             .filter_map(|b| Some((b.name_any(), b.additions.status.last_claim_at?)))
             .collect())
     }
 
-    pub(super) async fn list_extended(&self) -> Result<Vec<Extended<WriteBoundary>>> {
+    /// Lists the boundaries that refer to this lock.
+    pub async fn list_boundaries(&self) -> Result<Vec<Extended<WriteBoundary>>> {
         let api = Api::<Extended<WriteBoundary>>::namespaced(self.client.clone(), &self.namespace);
         let all = api.list(&ListParams::default()).await.map_err(|error| {
             let error = apiserver::error_message(&error);
@@ -131,7 +122,7 @@ impl LockHandle {
 
     /// The names of the boundaries that drain when their fence moves. Empty if they cannot be listed.
     pub async fn draining_boundaries(&self) -> Vec<String> {
-        let drains = |boundary: &&WriteBoundary| boundary.spec.drains();
+        let drains = |boundary: &&Extended<WriteBoundary>| boundary.spec.drains();
         self.list_boundaries()
             .await
             .iter()

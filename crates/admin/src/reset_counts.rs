@@ -23,6 +23,7 @@ pub async fn find(handle: &LockHandle) -> Result<Vec<WriteBoundary>> {
         .list_boundaries()
         .await?
         .into_iter()
+        .map(|boundary| boundary.object)
         .filter(counts)
         .collect())
 }

@@ -378,18 +378,18 @@ fn setup_script(
         WriteBoundary::deserialize(&parse_value(document).unwrap_or_default())
             .map_err(|error| invalid(error.to_string()))?;
 
+    let mut object = WriteBoundary::new(boundary, spec);
+    object.metadata.namespace = Some(lock.namespace.to_owned());
+
     let request = SetupRequest {
-        namespace: lock.namespace,
-        boundary,
-        spec: &spec,
-        additions: &fencedlock_core::api::BoundarySpecAdditions::default(),
+        boundary: &object.into(),
         operator,
         is_external_lock: lock.source.is_some(),
         has_database_epochs: lock.source.is_some(),
         worker_role: None,
     };
 
-    let guard = manual_guards::for_spec(&spec)
+    let guard = manual_guards::for_spec(&request.boundary.spec)
         .ok_or_else(|| invalid("it has no set-up script".to_owned()))?;
     guard.setup_script(&request).map_err(invalid)
 }

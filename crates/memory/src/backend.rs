@@ -8,7 +8,7 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{BoundarySpecAdditions, BoundaryType, FencedLock, WriteBoundary},
+    api::{BoundaryType, Extended, FencedLock, WriteBoundary},
     epoch::{Epoch, Holder},
 };
 use fencedlock_rules::finding::Finding;
@@ -218,8 +218,7 @@ impl MemoryBackends {
 impl Backends for MemoryBackends {
     fn backend(
         &self,
-        boundary: &WriteBoundary,
-        _: &BoundarySpecAdditions,
+        boundary: &Extended<WriteBoundary>,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let namespace = boundary.namespace().unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, StoreIdExt, WriteBoundary};
+use fencedlock_core::api::{Extended, FencedLock, StoreIdExt, WriteBoundary};
 use fencedlock_rules::coverage::GuardId;
 use fencedlock_store::{
     Backend, ConnectionSource, PermissionReader, Store, StoreContext,
@@ -48,13 +48,12 @@ impl Store for MySqlStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
+        boundary: &Extended<WriteBoundary>,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let backend = self
             .plain_backend(context, boundary)?
-            .with_additions(additions.clone());
+            .with_additions(boundary.additions.spec.clone());
         Some(Arc::new(backend.with_database_epochs(
             lock.map(|lock| lock.spec.has_database_epochs()),
         )))

@@ -52,14 +52,14 @@ pub struct MySqlManualGuard;
 impl ManualGuard for MySqlManualGuard {
     fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
         let SetupRequest {
-            namespace,
-            boundary,
-            spec,
             operator,
             has_database_epochs,
             worker_role,
             ..
         } = *request;
+        let (namespace, boundary) = request.names();
+        let spec = &request.boundary.spec;
+
         let mysql = spec.mysql.as_ref().ok_or("spec.mysql is required")?;
         if request.is_external_lock && !has_database_epochs {
             return Err("--external-lock: MySQL needs a Lease or --database-epochs".to_owned());
@@ -108,7 +108,7 @@ impl ManualGuard for MySqlManualGuard {
             }
             Some(worker) => Ok(header + &worker_user(&template, mysql, worker)),
             None => Ok(header
-                + &replica_check(request.additions)
+                + &replica_check(&request.boundary.additions.spec)
                 + &operator_grants(&template, mysql, operator)
                 + &installation(&template, mysql, operator)),
         }

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, sync::Arc};
 
 use fencedlock_core::api::{
-    BoundarySpecAdditions, FencedLock, Ledger, StoreIdExt, WriteBoundary, WritesPerEpoch,
+    Extended, FencedLock, Ledger, StoreIdExt, WriteBoundary, WritesPerEpoch,
     kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::coverage::GuardId;
@@ -56,8 +56,7 @@ impl Store for PostgresStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
+        boundary: &Extended<WriteBoundary>,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let spec = boundary.spec.postgres.clone()?;
@@ -77,7 +76,7 @@ impl Store for PostgresStore {
                 .unwrap_or(WritesPerEpoch::Many);
             return Some(Arc::new(
                 Conditional::new(access, boundary_ref, spec, declared, writes)
-                    .with_additions(additions.clone())
+                    .with_additions(boundary.additions.spec.clone())
                     .with_database(database)
                     .with_timers(context.timers),
             ));
@@ -92,7 +91,7 @@ impl Store for PostgresStore {
 
         Some(Arc::new(
             guarded
-                .with_additions(additions.clone())
+                .with_additions(boundary.additions.spec.clone())
                 .with_database(database)
                 .with_timers(context.timers),
         ))

@@ -30,13 +30,14 @@ pub struct PostgresManualGuard;
 impl ManualGuard for PostgresManualGuard {
     fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
         let SetupRequest {
-            namespace,
-            boundary,
-            spec,
             operator,
             worker_role,
             ..
         } = *request;
+        let (namespace, boundary) = request.names();
+        let spec = &request.boundary.spec;
+        let additions = &request.boundary.additions.spec;
+
         let postgres = spec.postgres.as_ref().ok_or("spec.postgres is required")?;
         let mode = spec.mode_or_default();
 
@@ -53,7 +54,7 @@ impl ManualGuard for PostgresManualGuard {
             (false, false) => Epochs::Operator,
         };
         let mut template = script_template(reference, postgres, mode, operator, epochs);
-        template.layout = template.layout.with_additions(&request.additions.postgres);
+        template.layout = template.layout.with_additions(&additions.postgres);
 
         if let Some(worker) = worker_role {
             require_new_worker_role(&template, &postgres.shared_with, worker, operator)?;
@@ -72,10 +73,7 @@ impl ManualGuard for PostgresManualGuard {
              database, or on schema fencedlock if it exists.\n\
              -- The script is a single statement, so it is applied atomically.\n\n{}",
             env!("CARGO_PKG_VERSION"),
-            script::installation(
-                &template,
-                publications::script_check(&template, request.additions)
-            )
+            script::installation(&template, publications::script_check(&template, additions))
         ))
     }
 

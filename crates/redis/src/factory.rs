@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use fencedlock_core::api::{
-    BoundarySpecAdditions, FencedLock, ProofSchedule, WriteBoundary, kinds::WriteBoundarySpecExt,
+    Extended, FencedLock, ProofSchedule, WriteBoundary, kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::coverage::Permissions;
 use fencedlock_store::{
@@ -27,8 +27,7 @@ impl Store for RedisStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &WriteBoundary,
-        _: &BoundarySpecAdditions,
+        boundary: &Extended<WriteBoundary>,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let namespace = boundary.namespace()?;

@@ -14,13 +14,9 @@ pub struct RedisManualGuard;
 
 impl ManualGuard for RedisManualGuard {
     fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
-        let SetupRequest {
-            namespace,
-            boundary,
-            spec,
-            operator,
-            ..
-        } = *request;
+        let operator = request.operator;
+        let (namespace, boundary) = request.names();
+        let spec = &request.boundary.spec;
 
         if request.worker_role.is_some() {
             return Err(

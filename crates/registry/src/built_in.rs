@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundarySpecAdditions, FencedLock, Ledger, WriteBoundary, kinds::WriteBoundarySpecExt,
+    Extended, FencedLock, Ledger, WriteBoundary, kinds::WriteBoundarySpecExt,
 };
 use fencedlock_kubernetes::objects;
 use fencedlock_rules::ledger::Counts;
@@ -66,27 +66,22 @@ impl fmt::Debug for BuiltInBackends {
 impl Backends for BuiltInBackends {
     fn backend(
         &self,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
+        boundary: &Extended<WriteBoundary>,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         self.stores
             .get(boundary.spec.type_)?
-            .backend(&self.context, boundary, additions, lock)
+            .backend(&self.context, boundary, lock)
     }
 
-    fn opener(
-        &self,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
-    ) -> Option<Arc<dyn Backend>> {
+    fn opener(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn Backend>> {
         let context = StoreContext {
             logins: self.context.logins.for_opening(),
             ..self.context.clone()
         };
         self.stores
             .get(boundary.spec.type_)?
-            .backend(&context, boundary, additions, None)
+            .backend(&context, boundary, None)
     }
 
     fn permission_reader(
@@ -227,9 +222,7 @@ mod tests {
             .stores
             .register(BoundaryType::External, Arc::new(memory.clone()));
 
-        let backend = backends
-            .backend(&boundary, &BoundarySpecAdditions::default(), None)
-            .unwrap();
+        let backend = backends.backend(&boundary.into(), None).unwrap();
         let owner = Owner {
             epoch: Epoch::new(7).unwrap(),
             holder: Some(Holder::new("x").unwrap()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryType, FencedLockStatus, LimitName, Observed, ObservedWriter, Problem,
+        BoundaryType, Extended, FencedLockStatus, LimitName, Observed, ObservedWriter,
         ProofSchedule, ServiceAccountBoundary, UnlistedWriters, Verdict, WriteBoundary,
         WriteBoundaryStatus,
         conditions::{boundary as on_boundary, find, reason},
@@ -37,19 +37,19 @@ const OWNER_LOGIN: &str = "Check that each worker logs in with REDIS_URL, or wit
                            FENCEDLOCK_REDIS_PASSWORD if they are set";
 
 pub struct ReadinessInput<'a> {
-    pub boundary: &'a WriteBoundary,
+    pub boundary: &'a Extended<WriteBoundary>,
     pub lock: &'a FencedLockStatus,
-    /// The boundary's `status.unlistedWriters`.
-    pub unlisted: Option<&'a UnlistedWriters>,
-    /// The boundary's `status.problems`.
-    pub problems: &'a [Problem],
-    /// The boundary's `status.lastClaimAt`.
-    pub last_claim_at: Option<Timestamp>,
     /// For a ServiceAccount boundary, what its pods show, or why they could not be read.
     pub trial: Option<&'a Result<Trial, String>>,
     /// Writes that are older than this are ignored.
     pub since: Option<Duration>,
     pub now: Timestamp,
+}
+
+impl ReadinessInput<'_> {
+    fn last_claim_at(&self) -> Option<Timestamp> {
+        Some(self.boundary.additions.status.last_claim_at.as_ref()?.0)
+    }
 }
 
 /// Returns `None` unless the boundary is in mode Observe.
@@ -80,7 +80,7 @@ pub fn assess(input: &ReadinessInput<'_>) -> Option<Readiness> {
 fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStatus, String> {
     let WriteBoundary {
         metadata, status, ..
-    } = input.boundary;
+    } = &input.boundary.object;
     let status = status
         .as_ref()
         .filter(|status| status.observed_generation == metadata.generation);
@@ -109,7 +109,7 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
 }
 
 fn from_observation(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
-    let mut problems = input.problems.iter();
+    let mut problems = input.boundary.additions.status.problems.iter();
     if problems.any(|problem| problem.reason == reason::TARGET_SHARED) {
         return Readiness::Unknown(
             "another lock's workers write its tables with the same role (TargetShared): fix that first".to_owned(),
@@ -175,7 +175,9 @@ fn unlisted_logins(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> 
         .filter(|condition| condition.status != "True")?;
 
     // An outdated CRD drops the list, and the condition names only the first logins.
-    let Some(UnlistedWriters { count, names, .. }) = input.unlisted else {
+    let Some(UnlistedWriters { count, names, .. }) =
+        &input.boundary.additions.status.unlisted_writers
+    else {
         return Some(format!("unlisted logins: {}", condition.message));
     };
 
@@ -285,7 +287,7 @@ fn reason_to_doubt_count(
         );
     }
 
-    if reset.is_some_and(|reset| !reset.precedes(input.last_claim_at)) {
+    if reset.is_some_and(|reset| !reset.precedes(input.last_claim_at())) {
         return Some(
             "no worker has been seen since the reset: let one write, and allow a minute for that to show"
                 .to_owned(),
@@ -311,7 +313,7 @@ fn seconds_until_counted(
         .is_some_and(|observed| observed.would_refuse > Some(0));
     // This may be the first run since the reset, which is the only evidence.
     let has_recent_claim = input
-        .last_claim_at
+        .last_claim_at()
         .is_some_and(|claimed| !is_older(claimed, LATER_COUNT_DELAY, now));
     let delay = if has_counted || reset.is_some() && has_recent_claim {
         LATER_COUNT_DELAY
@@ -418,18 +420,12 @@ mod tests {
         for (pointer, value) in edits {
             *boundary.pointer_mut(pointer).unwrap() = value;
         }
-        let last_claim_at = boundary["status"]["lastClaimAt"]
-            .as_str()
-            .map(|time| time.parse().unwrap());
         let boundary = serde_json::from_value(boundary).unwrap();
         let now = "2026-12-01T12:00:00Z".parse().unwrap();
         let lock = &FencedLockStatus::default();
         assess(&ReadinessInput {
             boundary: &boundary,
             lock,
-            unlisted: None,
-            problems: &[],
-            last_claim_at,
             trial: None,
             since,
             now,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{BoundarySpecAdditions, FencedLock, Ledger, Problem, WriteBoundary},
+    api::{Extended, FencedLock, Ledger, Problem, WriteBoundary},
     epoch::{Epoch, EpochFloor},
 };
 use fencedlock_rules::{SetupFault, ledger::Counts};
@@ -256,24 +256,19 @@ pub trait Backends: Send + Sync + fmt::Debug {
     /// may depend on the lock's coordinator; `lock` is `None` if it is missing or malformed.
     fn backend(
         &self,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
+        boundary: &Extended<WriteBoundary>,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>>;
 
     /// Returns a backend for calls that change nothing, and so need only the plain spec.
     fn reader(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
-        self.backend(boundary, &BoundarySpecAdditions::default(), None)
+        self.backend(&boundary.clone().into(), None)
     }
 
     /// Returns the backend for [`Backend::open`]. It keeps the login that the boundary's other backends last used,
     /// and falls back to it if the Secret is gone.
-    fn opener(
-        &self,
-        boundary: &WriteBoundary,
-        additions: &BoundarySpecAdditions,
-    ) -> Option<Arc<dyn Backend>> {
-        self.backend(boundary, additions, None)
+    fn opener(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn Backend>> {
+        self.backend(boundary, None)
     }
 
     /// Prepares a read of the worker's write permissions in the boundary's store. `None` if the store has no

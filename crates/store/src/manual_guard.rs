@@ -1,16 +1,14 @@
 //! The interface for setting up and removing a guard without the operator (`fencedlock guard`).
 
-use fencedlock_core::api::{BoundarySpecAdditions, WriteBoundarySpec};
+use fencedlock_core::api::{Extended, WriteBoundary};
 use futures::future::BoxFuture;
 
 use super::access::ConnectionSource;
 
 /// The input of a set-up script.
 pub struct SetupRequest<'a> {
-    pub namespace: &'a str,
-    pub boundary: &'a str,
-    pub spec: &'a WriteBoundarySpec,
-    pub additions: &'a BoundarySpecAdditions,
+    /// The boundary, whose namespace must be set.
+    pub boundary: &'a Extended<WriteBoundary>,
     /// The role or user that the operator logs in as.
     pub operator: &'a str,
     /// Whether the lock is outside Kubernetes, so that its owners take the fence themselves.
@@ -19,6 +17,17 @@ pub struct SetupRequest<'a> {
     pub has_database_epochs: bool,
     /// The name of a role to create for the workers, instead of installing the guard.
     pub worker_role: Option<&'a str>,
+}
+
+impl SetupRequest<'_> {
+    /// The boundary's namespace and name.
+    pub fn names(&self) -> (&str, &str) {
+        let metadata = &self.boundary.metadata;
+        (
+            metadata.namespace.as_deref().unwrap_or_default(),
+            metadata.name.as_deref().unwrap_or_default(),
+        )
+    }
 }
 
 /// Identifies a guard to remove. Its WriteBoundary may no longer exist.

@@ -37,7 +37,7 @@ impl Preview {
         lock: Option<&FencedLock>,
         timeout: Duration,
     ) -> BoxFuture<'static, Self> {
-        let backend = backends.backend(boundary, &boundary.additions.spec, lock);
+        let backend = backends.backend(boundary, lock);
         let reader = backends
             .permission_reader(boundary, lock)
             .filter(|_| !boundary.spec.only_checks_transactions());

@@ -199,9 +199,7 @@ impl Stores<'_> {
                 .any(|manifest| manifest.kind() == "CustomResourceDefinition"),
         };
 
-        let backend = self
-            .cluster
-            .backend(boundary, &boundary.additions.spec, lock);
+        let backend = self.cluster.backend(boundary, lock);
         let diagnosis = backend
             .as_ref()
             .and_then(|backend| backend.diagnose_cluster(request));

@@ -1,20 +1,19 @@
 //! Says what deleting an enforcing boundary would do. Pure.
 
 use fencedlock_core::api::{
-    BoundaryAdditions, DeletionPolicy, GuardMode, WriteBoundarySpec,
+    DeletionPolicy, Extended, GuardMode, WriteBoundary,
     kinds::{AfterDeletion, BoundaryTypeExt, WriteBoundarySpecExt, fences_account},
 };
 
 /// `None` unless the boundary has a guard that enforces.
-pub(super) fn consequence(
-    spec: &WriteBoundarySpec,
-    additions: Option<&BoundaryAdditions>,
-) -> Option<String> {
+pub(super) fn consequence(boundary: &Extended<WriteBoundary>) -> Option<String> {
+    let spec = &boundary.spec;
     spec.guard_mode()
         .filter(|mode| *mode == GuardMode::Enforce)?;
 
     let kind = spec.type_.kind();
-    let text = if additions?.spec.deletion_policy == Some(DeletionPolicy::Open) {
+    let policy = boundary.additions.spec.deletion_policy;
+    let text = if policy == Some(DeletionPolicy::Open) {
         "the guard opens, also if the lock is deleted, so the application keeps writing (deletionPolicy: Open)"
     } else if kind.after_deletion == AfterDeletion::Opens {
         "the guard opens. If only the lock is deleted, it stays closed, which can stop the application"
@@ -22,8 +21,7 @@ pub(super) fn consequence(
         "the guard stays closed until an administrator removes it, which can stop the application"
     };
 
-    let can_open = additions?.spec.deletion_policy.is_none()
-        && (kind.guards_tables || fences_account(spec.type_));
+    let can_open = policy.is_none() && (kind.guards_tables || fences_account(spec.type_));
     Some(format!(
         "{text}{}",
         if can_open {
@@ -36,7 +34,6 @@ pub(super) fn consequence(
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{Extended, WriteBoundary};
     use serde_json::{Value, json};
 
     use super::*;
@@ -45,7 +42,7 @@ mod tests {
         let spec: Value = json!({"lockRef": {"name": "a"}, "type": type_, "mode": mode, "deletionPolicy": policy});
         let boundary: Extended<WriteBoundary> =
             serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
-        consequence(&boundary.spec, Some(&boundary.additions))
+        consequence(&boundary)
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Renders the fixes of a lock's problems for `status --fixes`. Pure.
 
-use fencedlock_core::api::{Extended, Problem, WriteBoundary};
+use fencedlock_core::api::Problem;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use serde_json::json;
@@ -15,18 +15,10 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
         details.lock.name_any()
     );
 
-    let boundaries = details.boundaries.iter().map(|boundary| {
-        let additions = details
-            .additions
-            .get(&boundary.name_any())
-            .cloned()
-            .unwrap_or_default();
-        (
-            Some(boundary.name_any()),
-            json!(Extended::<WriteBoundary>::new(boundary.clone(), additions)),
-        )
-    });
-
+    let boundaries = details
+        .boundaries
+        .iter()
+        .map(|boundary| (Some(boundary.name_any()), json!(boundary)));
     let objects = boundaries.chain([(None, json!(details.lock))]);
     let declarations = objects
         .map(|(name, object)| {

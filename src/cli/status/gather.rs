@@ -6,7 +6,7 @@ use fencedlock_admin::get_lock;
 use fencedlock_audit::scan;
 use fencedlock_client::{apiserver, lease::dated_lease::DatedLease};
 use fencedlock_core::{
-    api::{BoundaryAdditions, Extended, FencedLock, WriteBoundary},
+    api::{Extended, FencedLock, WriteBoundary},
     epoch::term::LeaseView,
 };
 use fencedlock_rules::{
@@ -26,9 +26,7 @@ use crate::cli::{failure::Failure, support::object_name::ObjectName};
 pub(super) struct LockDetails {
     pub(super) lock: Extended<FencedLock>,
     /// The lock's boundaries. The verdict is withdrawn from any whose guard is not in force.
-    pub(super) boundaries: Vec<WriteBoundary>,
-    /// The CRD fields that `WriteBoundary` lacks, by boundary name.
-    pub(super) additions: BTreeMap<String, BoundaryAdditions>,
+    pub(super) boundaries: Vec<Extended<WriteBoundary>>,
     /// Reasons to distrust the statuses, such as a stopped operator or a missing guard.
     pub(super) notes: Vec<Note>,
     pub(super) lease: Result<Option<LeaseView>, String>,
@@ -48,11 +46,6 @@ impl LockDetails {
         boundaries: Vec<Extended<WriteBoundary>>,
         lease: Result<Option<DatedLease>, String>,
     ) -> Self {
-        let (additions, boundaries) = boundaries
-            .into_iter()
-            .map(|boundary| ((boundary.name_any(), boundary.additions), boundary.object))
-            .unzip();
-
         let expired_at = lease.iter().flatten().find_map(DatedLease::expired_at);
         let lease = lease.map(|dated| dated.map(|dated| LeaseView::from(dated.lease)));
         let is_held = lease
@@ -63,7 +56,6 @@ impl LockDetails {
         Self {
             lock,
             boundaries,
-            additions,
             notes: Vec::new(),
             lease,
             lease_expired: expired_at.filter(|_| is_held),
@@ -73,8 +65,15 @@ impl LockDetails {
         }
     }
 
+    pub(super) fn boundary(&self, name: &str) -> Option<&Extended<WriteBoundary>> {
+        self.boundaries
+            .iter()
+            .find(|boundary| boundary.name_any() == name)
+    }
+
     pub(super) fn checked_at(&self, boundary: &str) -> Option<Timestamp> {
-        Some(self.additions.get(boundary)?.status.checked_at.as_ref()?.0)
+        let status = &self.boundary(boundary)?.additions.status;
+        Some(status.checked_at.as_ref()?.0)
     }
 }
 
@@ -247,11 +246,10 @@ fn last_status_writes(locks: &[LockDetails]) -> BTreeMap<String, Option<Timestam
 fn withdraw_verdicts(installation: &Installation, details: &mut LockDetails) {
     for boundary in &mut details.boundaries {
         if let Some(guard) = admission_guard(&details.lock, boundary)
-            && let Some(status) = &mut boundary.status
+            && let Some(status) = &mut boundary.object.status
             && installation.correct(&guard, status)
         {
-            let additions = details.additions.entry(boundary.name_any()).or_default();
-            additions.status.checked_at = Some(Time(Timestamp::now()));
+            boundary.additions.status.checked_at = Some(Time(Timestamp::now()));
         }
     }
 }

@@ -5,7 +5,7 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
 use fencedlock_core::{
     api::{
-        Fenced, FencedLock, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem,
+        Extended, Fenced, FencedLock, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem,
         ProblemExt, Verdict, WriteBoundary,
         conditions::reason,
         kinds::{ObserveBehaviour, WriteBoundarySpecExt},
@@ -35,19 +35,11 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
     let mut inherited = Vec::new();
     for entry in &status.boundaries {
         let name = Some(&entry.name);
-        match details
-            .boundaries
-            .iter()
-            .find(|boundary| boundary.metadata.name.as_ref() == name)
-        {
+        match details.boundary(&entry.name) {
             Some(boundary) if boundary.spec.lock_ref.name == details.lock.name_any() => {
-                let recorded = details
-                    .additions
-                    .get(&entry.name)
-                    .map(|additions| &additions.status.problems);
                 inherited.extend(problems::current(
                     boundary,
-                    recorded.map_or(&[], Vec::as_slice),
+                    &boundary.additions.status.problems,
                 ));
             }
             // The boundary could not be read, or refers to another lock. The lock's status repeats its most urgent
@@ -173,27 +165,16 @@ pub(super) fn readiness(
 /// The boundary's name, and whether mode Enforce is safe there. `None` unless it is in mode Observe.
 fn boundary_readiness(
     details: &LockDetails,
-    boundary: &WriteBoundary,
+    boundary: &Extended<WriteBoundary>,
     status: &FencedLockStatus,
     since: Option<Duration>,
     now: Timestamp,
 ) -> Option<(String, Readiness)> {
     let name = boundary.name_any();
-    let added = details
-        .additions
-        .get(&name)
-        .map(|additions| &additions.status);
-    let unlisted = added.and_then(|added| added.unlisted_writers.as_ref());
-    let last_claim_at = added
-        .and_then(|added| added.last_claim_at.as_ref())
-        .map(|time| time.0);
 
     let input = ReadinessInput {
         boundary,
         lock: status,
-        unlisted,
-        problems: added.map_or(&[], |added| &added.problems),
-        last_claim_at,
         trial: details.trials.get(&name),
         since,
         now,

@@ -5,7 +5,7 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_audit::table;
 use fencedlock_core::{
     api::{
-        BoundaryAdditions, BoundaryStatus, BoundaryVerdict, Coverage, CoverageExt,
+        BoundaryAdditions, BoundaryStatus, BoundaryVerdict, Coverage, CoverageExt, Extended,
         FencedLockStatus, InFlight, Observed, ObservedWriter, OwnerGrant, Refuse,
         ServiceAccountBoundary, Verdict, WriteBoundary,
         conditions::{find, lock as on_lock, reason},
@@ -57,11 +57,7 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
     text.push_str(&overview(details, &status, since, now));
     text.push_str(&boundaries(details, &status, &expired, now));
     for boundary in &details.boundaries {
-        text.push_str(&boundary_details(
-            boundary,
-            details.additions.get(&boundary.name_any()),
-            now,
-        ));
+        text.push_str(&boundary_details(boundary, now));
     }
     text.push_str(&refused_writes(details, now));
     text.push_str(&events(&details.events, &mut printed, now));
@@ -377,10 +373,7 @@ fn boundary_row(
     now: Timestamp,
 ) -> Vec<String> {
     let name = &entry.name;
-    let object = details
-        .boundaries
-        .iter()
-        .find(|object| object.name_any() == *name);
+    let object = details.boundary(name);
     let status = object.and_then(|object| object.status.as_ref());
 
     let reason = expired
@@ -416,21 +409,13 @@ fn boundary_row(
 }
 
 /// The coverage and the last claim of a boundary, the reasons for its harmless targets, and its counts in mode Observe.
-fn boundary_details(
-    boundary: &WriteBoundary,
-    additions: Option<&BoundaryAdditions>,
-    now: Timestamp,
-) -> String {
+fn boundary_details(boundary: &Extended<WriteBoundary>, now: Timestamp) -> String {
     let Some(status) = &boundary.status else {
         return String::new();
     };
 
     let mut rows: Vec<_> = status.coverage.iter().flat_map(Coverage::rows).collect();
-    rows.extend(
-        additions
-            .and_then(|additions| last_claim(additions, now))
-            .map(|text| ("Last claim", text)),
-    );
+    rows.extend(last_claim(&boundary.additions, now).map(|text| ("Last claim", text)));
     rows.extend(
         status
             .keys
@@ -441,7 +426,7 @@ fn boundary_details(
         rows.extend(service_account_rows(account, boundary.spec.observes()));
     }
 
-    rows.extend(deletion::consequence(&boundary.spec, additions).map(|text| ("If deleted", text)));
+    rows.extend(deletion::consequence(boundary).map(|text| ("If deleted", text)));
     let harmless = boundary.spec.harmless_writes.iter();
     rows.extend(harmless.map(|harmless| {
         (
@@ -571,10 +556,10 @@ fn refused_writes(details: &LockDetails, now: Timestamp) -> String {
         .boundaries
         .iter()
         .filter(|boundary| boundary.spec.lock_ref.name == details.lock.name_any());
-    let recorded = own.filter_map(|boundary| details.additions.get_key_value(&boundary.name_any()));
-    let history = refusals::history(
-        recorded.map(|(name, additions)| (name.as_str(), &additions.status.refusals[..])),
-    );
+    let history = refusals::history(own.map(|boundary| {
+        let name = boundary.metadata.name.as_deref().unwrap_or_default();
+        (name, &boundary.additions.status.refusals[..])
+    }));
 
     let rows: Vec<_> = history
         .iter()
@@ -611,10 +596,7 @@ pub(super) fn lock_conditions(details: &LockDetails, now: Timestamp) -> String {
 
 /// The conditions of one of the lock's boundaries.
 pub(super) fn boundary_conditions(details: &LockDetails, name: &str, now: Timestamp) -> String {
-    let boundary = details
-        .boundaries
-        .iter()
-        .find(|boundary| boundary.name_any() == name);
+    let boundary = details.boundary(name);
     let mut status = boundary
         .and_then(|boundary| boundary.status.clone())
         .unwrap_or_default();
@@ -719,7 +701,6 @@ fn indent(text: &str) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
-    use fencedlock_core::api::Extended;
     use k8s_openapi::api::coordination::v1::Lease;
     use serde_json::json;
 
@@ -756,7 +737,6 @@ mod tests {
             &LockDetails {
                 lock,
                 boundaries: vec![],
-                additions: BTreeMap::new(),
                 notes: vec![],
                 lease: Ok(Some(lease.into())),
                 lease_expired: None,
@@ -820,8 +800,7 @@ mod tests {
         let boundary: Extended<WriteBoundary> = serde_json::from_value(boundary).unwrap();
         let details = LockDetails {
             lock: serde_json::from_value(lock).unwrap(),
-            boundaries: vec![boundary.object],
-            additions: BTreeMap::from([("db".to_owned(), boundary.additions)]),
+            boundaries: vec![boundary],
             notes: vec![],
             lease: Ok(None),
             lease_expired: None,
@@ -913,7 +892,6 @@ mod tests {
             &LockDetails {
                 lock,
                 boundaries: vec![],
-                additions: BTreeMap::new(),
                 notes: vec![],
                 lease: Ok(Some(lease.into())),
                 lease_expired: None,

@@ -1,7 +1,8 @@
 //! Selects one WriteBoundary from a manifest file, for the commands that print its set-up script.
 
-use fencedlock_audit::manifests::{boundaries, boundaries::NamedSpec};
-use fencedlock_core::api::WriteBoundarySpec;
+use fencedlock_audit::manifests::boundaries;
+use fencedlock_core::api::{Extended, WriteBoundary, WriteBoundarySpec};
+use kube::ResourceExt;
 
 use crate::cli::failure::Failure;
 
@@ -20,19 +21,18 @@ pub(crate) struct BoundarySelector {
 }
 
 impl BoundarySelector {
-    /// Returns the namespace, name, spec and additional fields of the only boundary that matches `filter`.
-    /// `description` describes the filter in error messages.
+    /// Returns the only boundary that matches `filter`. `description` describes the filter in error messages.
     pub(crate) fn load(
         &self,
         filter: impl Fn(&WriteBoundarySpec) -> bool,
         description: &str,
-    ) -> Result<NamedSpec, Failure> {
+    ) -> Result<Extended<WriteBoundary>, Failure> {
         let path = &self.path;
         let mut matches = boundaries::load(path, self.boundary.as_deref(), &self.namespace)?;
-        matches.retain(|(_, _, spec, _)| filter(spec));
+        matches.retain(|boundary| filter(&boundary.spec));
 
         if matches.len() > 1 {
-            let names: Vec<_> = matches.iter().map(|(_, name, ..)| name.as_str()).collect();
+            let names: Vec<_> = matches.iter().map(ResourceExt::name_any).collect();
             return Err(Failure::Other(format!(
                 "{path}: several WriteBoundaries match ({}): select one with --boundary",
                 names.join(", ")

@@ -1,8 +1,6 @@
 //! Loads and validates the WriteBoundaries in a manifest file.
 
-use fencedlock_core::api::{
-    BoundarySpecAdditions, Extended, GROUP, WriteBoundary, WriteBoundarySpec,
-};
+use fencedlock_core::api::{Extended, GROUP, WriteBoundary};
 use fencedlock_rules::schema;
 use serde_json::Value;
 
@@ -13,16 +11,13 @@ use super::{
     walk::{Exclude, Selection, read},
 };
 
-/// The namespace, name and spec of a WriteBoundary, with the spec's additional fields.
-pub type NamedSpec = (String, String, WriteBoundarySpec, BoundarySpecAdditions);
-
 /// Returns the WriteBoundaries at `path`, or only those called `name`. Fails if one of them is invalid, or if
-/// any document cannot be parsed.
+/// any document cannot be parsed. A boundary without a namespace gets `default_namespace`.
 pub fn load(
     path: &str,
     name: Option<&str>,
     default_namespace: &str,
-) -> Result<Vec<NamedSpec>, ManifestError> {
+) -> Result<Vec<Extended<WriteBoundary>>, ManifestError> {
     let mut documents = Vec::new();
     read(
         &[path.to_owned()],
@@ -83,7 +78,7 @@ fn is_selected(object: &Value, name: Option<&str>) -> bool {
         && name.is_none_or(|name| object["metadata"]["name"] == name)
 }
 
-fn validate(object: Value, default_namespace: &str) -> Result<NamedSpec, String> {
+fn validate(object: Value, default_namespace: &str) -> Result<Extended<WriteBoundary>, String> {
     let name = object["metadata"]["name"]
         .as_str()
         .unwrap_or_default()
@@ -108,12 +103,8 @@ fn validate(object: Value, default_namespace: &str) -> Result<NamedSpec, String>
         ));
     }
 
-    let boundary: Extended<WriteBoundary> =
+    let mut boundary: Extended<WriteBoundary> =
         serde_json::from_value(object).map_err(|error| invalid(&error))?;
-    Ok((
-        namespace,
-        name,
-        boundary.object.spec,
-        boundary.additions.spec,
-    ))
+    boundary.object.metadata.namespace = Some(namespace);
+    Ok(boundary)
 }

@@ -81,7 +81,13 @@ fn next_additions(
     };
     let lock_events = refusals::update(&new_refusals, &mut next);
 
-    next.problems = problems::of_boundary(observed, &context.problems, &decision.evaluation, &decision.status, &next);
+    next.problems = problems::of_boundary(
+        observed,
+        &context.problems,
+        &decision.evaluation,
+        &decision.status,
+        &next,
+    );
     next.replication = observed
         .replication
         .clone()

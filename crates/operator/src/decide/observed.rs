@@ -7,7 +7,7 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        FencedLock, Problem, ReceiverCheck, WriteBoundary, WriteBoundarySpec,
+        Extended, FencedLock, Problem, ReceiverCheck, WriteBoundary, WriteBoundarySpec,
         kinds::WriteBoundarySpecExt,
     },
     epoch::{
@@ -44,13 +44,10 @@ impl BoundaryEntry {
 
     /// Like [`Self::spec`], with `spec.external.refusesBy`.
     pub(crate) fn spec_and_check(&self) -> Option<(&WriteBoundarySpec, Option<ReceiverCheck>)> {
-        let BoundaryEntryState::Present {
-            object, refuses_by, ..
-        } = &self.state
-        else {
+        let BoundaryEntryState::Present { object, .. } = &self.state else {
             return None;
         };
-        Some((&object.spec, *refuses_by))
+        Some((&object.spec, object.additions.spec.external.refuses_by))
     }
 
     /// The boundary's name, object and evidence, if it exists and refers to this lock.
@@ -84,9 +81,7 @@ pub enum BoundaryEntryState {
     /// The boundary exists and refers to this lock.
     Present {
         /// The object.
-        object: Arc<WriteBoundary>,
-        /// `spec.external.refusesBy`.
-        refuses_by: Option<ReceiverCheck>,
+        object: Arc<Extended<WriteBoundary>>,
         /// Schema violations in the spec.
         field_errors: Vec<FieldError>,
         /// Evidence of the boundary's behaviour.

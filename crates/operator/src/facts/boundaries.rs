@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use fencedlock_core::api::{BoundaryType, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{
+    BoundaryType, Extended, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt,
+};
 use fencedlock_rules::{conditions::ActivationState, evidence::Evidence, transactions};
 use fencedlock_store::{Owner, fence::owner};
 use k8s_openapi::jiff::Timestamp;
@@ -179,17 +181,16 @@ fn state(
     match found.object {
         Err(malformed) => BoundaryEntryState::Malformed(malformed.error),
         Ok(boundary) => {
+            let boundary = Extended::new(boundary, found.additions);
             let has_backend = shard.backends.reader(&boundary).is_some();
             BoundaryEntryState::Present {
                 field_errors: schema_errors::of_boundary(
                     &shard.caches.boundaries,
                     &boundary,
-                    &found.additions.spec,
                     Some(lock),
                 ),
                 evidence: evidence_for_lock(shard, &boundary),
                 object: Arc::new(boundary),
-                refuses_by: found.additions.spec.external.refuses_by,
                 has_backend,
             }
         }

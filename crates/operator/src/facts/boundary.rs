@@ -63,12 +63,7 @@ pub(crate) fn declaration(
         .and_then(|lock| older_lock(shard, &lock_key, lock));
 
     Declaration {
-        field_errors: schema_errors::of_boundary(
-            &shard.caches.boundaries,
-            boundary,
-            &boundary.additions.spec,
-            lock.as_ref(),
-        ),
+        field_errors: schema_errors::of_boundary(&shard.caches.boundaries, boundary, lock.as_ref()),
         postponed: installation::postponement_reason(boundary, lock.as_ref(), older.as_deref()),
         lock,
         lock_state,

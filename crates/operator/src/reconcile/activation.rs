@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{BoundaryVerdict, FencedLock, WriteBoundary, conditions::reason},
+    api::{BoundaryVerdict, Extended, FencedLock, WriteBoundary, conditions::reason},
     epoch::grant::GrantOutcome,
 };
 use fencedlock_store::{Handover, Owner};
@@ -112,18 +112,11 @@ fn is_abandoned(
 pub(crate) fn activate(
     shard: &Arc<Shard>,
     lock: &FencedLock,
-    boundary: &WriteBoundary,
+    boundary: &Extended<WriteBoundary>,
     owner: &Owner,
 ) -> Option<JobProgress<fencedlock_store::Activation>> {
     let key = key_of(boundary);
-    let additions = shard
-        .caches
-        .boundaries
-        .additions(&key)
-        .unwrap_or_default()
-        .spec;
-
-    let backend = shard.backends.backend(boundary, &additions, None)?;
+    let backend = shard.backends.backend(boundary, None)?;
 
     let timeout = shard.settings.backend_timeout;
     let job_id = activation_id(owner, boundary);

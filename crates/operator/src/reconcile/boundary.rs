@@ -224,7 +224,7 @@ async fn write(
         let written = shard
             .writers
             .statuses
-            .record_boundary(boundary, decision.status, additions)
+            .record_boundary(Extended::new(boundary.clone(), additions), decision.status)
             .await;
 
         // The write's watch event requeues the lock. If the write is rejected, as by an outdated CRD, the

@@ -46,10 +46,7 @@ impl PlannedJobs {
         lock: Option<&FencedLock>,
     ) -> Self {
         let boundary = &extended.object;
-        let Some(backend) = shard
-            .backends
-            .backend(boundary, &extended.additions.spec, lock)
-        else {
+        let Some(backend) = shard.backends.backend(extended, lock) else {
             return Self::default();
         };
 

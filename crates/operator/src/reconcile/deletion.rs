@@ -80,10 +80,7 @@ fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Mis
         return;
     }
 
-    let Some(opener) = shard
-        .backends
-        .opener(&boundary.object, &boundary.additions.spec)
-    else {
+    let Some(opener) = shard.backends.opener(&boundary) else {
         return;
     };
 
@@ -257,7 +254,7 @@ impl Deletion {
         // A boundary that has outlived its lock may have been edited since.
         let edited = live
             .filter(|live| live.object.metadata.uid == self.boundary.object.metadata.uid)
-            .and_then(|live| shard.backends.opener(&live.object, &live.additions.spec));
+            .and_then(|live| shard.backends.opener(&live));
 
         shard.forget_evidence(key);
         let backend = edited.as_deref().unwrap_or(opener);
@@ -315,9 +312,6 @@ impl Deletion {
     /// Secret must still be readable.
     async fn until_removed(&self) {
         let shard = &self.shard;
-        let Extended {
-            object, additions, ..
-        } = &self.boundary;
 
         for delay in REMOVAL_CHECKS.build() {
             if timeout(delay, shard.jobs.cleanups.stopping.cancelled())
@@ -329,7 +323,7 @@ impl Deletion {
                 return;
             }
 
-            let Some(backend) = shard.backends.backend(object, &additions.spec, None) else {
+            let Some(backend) = shard.backends.backend(&self.boundary, None) else {
                 return;
             };
 

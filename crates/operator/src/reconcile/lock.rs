@@ -8,7 +8,7 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        Fenced, FencedLock, FencedLockStatus, Problem, ProblemExt, Verdict,
+        Extended, Fenced, FencedLock, FencedLockStatus, Problem, ProblemExt, Verdict,
         conditions::{find, lock as on_lock, reason},
     },
     epoch::{
@@ -372,9 +372,11 @@ async fn record_status(
         .writers
         .statuses
         .record_lock(
-            &observed.lock,
+            Extended::new(
+                FencedLock::clone(&observed.lock),
+                decision.additions.clone(),
+            ),
             decision.status.clone(),
-            decision.additions.clone(),
         )
         .await?;
 

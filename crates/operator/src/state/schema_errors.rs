@@ -1,7 +1,7 @@
 //! Caches schema validation results per spec, because validation costs more than all other computation in a
 //! reconcile.
 
-use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, WriteBoundary, merge_additions};
+use fencedlock_core::api::{Extended, FencedLock, WriteBoundary, merge_additions};
 use fencedlock_rules::{schema, schema::FieldError, transactions};
 use kube::Resource;
 use serde::Serialize;
@@ -22,11 +22,11 @@ pub(crate) fn of_lock(cache: &Cache<FencedLock>, lock: &FencedLock) -> Vec<Field
 /// Returns all schema violations in a boundary's spec, and the fields that its lock does not allow.
 pub(crate) fn of_boundary(
     cache: &Cache<WriteBoundary>,
-    boundary: &WriteBoundary,
-    additions: &BoundarySpecAdditions,
+    boundary: &Extended<WriteBoundary>,
     lock: Option<&FencedLock>,
 ) -> Vec<FieldError> {
-    let mut errors = errors(cache, &key_of(boundary), &boundary.spec, additions);
+    let additions = &boundary.additions.spec;
+    let mut errors = errors(cache, &key_of(&boundary.object), &boundary.spec, additions);
     errors.extend(
         lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)),
     );
@@ -68,7 +68,6 @@ where
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::Extended;
     use serde_json::json;
 
     use super::*;
@@ -105,12 +104,10 @@ mod tests {
             json!({"metadata": {"namespace": "n", "name": "b"}, "spec": spec}),
         )
         .unwrap();
-        let check = |additions| of_boundary(&Cache::default(), &boundary, additions, None);
-        assert_eq!(check(&boundary.additions.spec), []);
+        let check =
+            |boundary: &Extended<WriteBoundary>| of_boundary(&Cache::default(), boundary, None);
+        assert_eq!(check(&boundary), []);
         // An earlier operator does not know the field either.
-        assert_eq!(
-            check(&BoundarySpecAdditions::default())[0].path,
-            "spec.postgres"
-        );
+        assert_eq!(check(&boundary.object.into())[0].path, "spec.postgres");
     }
 }

@@ -2,8 +2,7 @@
 //! server-side apply would let a stale writer win.
 
 use fencedlock_core::api::{
-    BoundaryAdditions, Extended, FencedLock, FencedLockStatus, LockAdditions, WriteBoundary,
-    WriteBoundaryStatus,
+    Extended, FencedLock, FencedLockStatus, WriteBoundary, WriteBoundaryStatus,
 };
 use fencedlock_store::weak_map::WeakMap;
 use kube::{
@@ -91,46 +90,30 @@ impl StatusWriter {
         replace_status(&api, &request, &object).await
     }
 
-    /// Replaces the status of this version of a lock. Returns the updated lock.
+    /// Replaces the status of this version of a lock, including its additions. Returns the updated lock.
     ///
     /// # Errors
     /// [`Error::Conflict`] if the lock was changed or deleted since it was read.
-    pub(crate) async fn record_lock(
+    pub(crate) fn record_lock(
         &self,
-        lock: &FencedLock,
+        mut lock: Extended<FencedLock>,
         status: FencedLockStatus,
-        additions: LockAdditions,
-    ) -> Result<Extended<FencedLock>, Error> {
-        let object = FencedLock {
-            status: Some(status),
-            ..lock.clone()
-        };
-        self.put(
-            "fencedlocks.fencedlock.dev/status",
-            Extended::new(object, additions),
-        )
-        .await
+    ) -> impl Future<Output = Result<Extended<FencedLock>, Error>> {
+        lock.object.status = Some(status);
+        self.put("fencedlocks.fencedlock.dev/status", lock)
     }
 
-    /// Replaces the status of this version of a boundary. Returns the updated boundary.
+    /// Replaces the status of this version of a boundary, including its additions. Returns the updated boundary.
     ///
     /// # Errors
     /// [`Error::Conflict`] if the boundary was changed or deleted since it was read.
-    pub(crate) async fn record_boundary(
+    pub(crate) fn record_boundary(
         &self,
-        boundary: &WriteBoundary,
+        mut boundary: Extended<WriteBoundary>,
         status: WriteBoundaryStatus,
-        additions: BoundaryAdditions,
-    ) -> Result<Extended<WriteBoundary>, Error> {
-        let object = WriteBoundary {
-            status: Some(status),
-            ..boundary.clone()
-        };
-        self.put(
-            "writeboundaries.fencedlock.dev/status",
-            Extended::new(object, additions),
-        )
-        .await
+    ) -> impl Future<Output = Result<Extended<WriteBoundary>, Error>> {
+        boundary.object.status = Some(status);
+        self.put("writeboundaries.fencedlock.dev/status", boundary)
     }
 }
 

@@ -285,7 +285,6 @@ fn evaluate_boundary(
         BoundaryEntryState::Malformed(cause) => BoundaryLookup::Malformed(cause.clone()),
         BoundaryEntryState::Present {
             object,
-            refuses_by,
             field_errors,
             evidence,
             ..
@@ -301,7 +300,7 @@ fn evaluate_boundary(
 
             let facts = boundary::BoundaryVerdictInput {
                 spec,
-                refuses_by: *refuses_by,
+                refuses_by: object.additions.spec.external.refuses_by,
                 field_errors,
                 target_shared: None,
                 lock,

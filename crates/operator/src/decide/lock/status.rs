@@ -107,7 +107,12 @@ pub(super) fn next_additions(
         next.valid_until = evaluation.until.map(|at| Time(truncate_to_seconds(at)));
     }
 
-    let problems = problems::of_lock(&observed.lock, status, findings, context.boundary_problems.clone());
+    let problems = problems::of_lock(
+        &observed.lock,
+        status,
+        findings,
+        context.boundary_problems.clone(),
+    );
     next.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
     next.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
     next.fenced_as = fenced::fenced_as(status).map(str::to_owned);

@@ -1,20 +1,25 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use fencedlock_core::{
-    api::{BoundaryType, Contract, GuardMode, OwnerGrant, Verdict, conditions::lock as on},
+    api::{
+        BoundaryType, Contract, FencedLock, GuardMode, MAX_BOUNDARIES, OwnerGrant, Verdict,
+        conditions::{find, lock as on, reason},
+    },
     epoch::{
-        Holder,
-        mint::ReservationError,
+        Epoch, Holder,
+        grant::LeaseRead,
+        mint::{ReservationError, TrustedFence},
         pod::{Container, PodView, RunState},
         recorded::GrantState,
         revoke::Revocation,
         term::LeaseView,
     },
 };
-use fencedlock_rules::{evidence, evidence::Evidence, owner::PodRead};
+use fencedlock_rules::{conditions::ActivationState, evidence, evidence::Evidence, owner::PodRead};
 use serde_json::json;
 
 use super::*;
+use crate::decide::{BoundaryEntry, BoundaryEntryState, Freshness, UnreadFence};
 
 mod closing;
 mod keys;
@@ -53,7 +58,6 @@ fn guard(mode: &str) -> BoundaryEntry {
             field_errors: vec![],
             evidence: Evidence::Unseen,
             has_backend: true,
-            refuses_by: None,
         },
     }
 }
@@ -120,6 +124,7 @@ fn a_boundary_without_tables_is_not_activated_and_blocks_the_grant_of_a_lease() 
         unreachable!()
     };
     Arc::make_mut(object)
+        .object
         .spec
         .postgres
         .as_mut()
@@ -338,7 +343,6 @@ fn proven(name: &str) -> BoundaryEntry {
         object,
         field_errors,
         has_backend,
-        refuses_by: None,
         evidence: Evidence::Seen(Box::new(seen)),
     };
     BoundaryEntry {
@@ -541,6 +545,40 @@ fn rollback_is_reported_until_the_next_grant_is_active() {
     assert_eq!(monotonic(&decision_for(&observed)), reason::NEVER_WENT_BACK);
 }
 
+/// A fence that someone has lowered again must not block the grant forever.
+#[test]
+fn superseded_activation_is_repeated_only_if_the_fence_is_no_longer_ahead() {
+    let first = observed("CorrectnessCritical", guard("Enforce"));
+    let mut pending = recorded(first.clone(), &decision_for(&first));
+    let superseded = ActivationState::Superseded(Epoch::new(5).unwrap());
+    pending.activations.insert("db".into(), superseded);
+    let is_repeated =
+        |observed: &LockSnapshot| decision_for(observed).obsolete_activations == ["db"];
+    assert!(!is_repeated(&pending), "the fence was not read");
+
+    pending.fences_read = true;
+    assert!(is_repeated(&pending), "the fence is gone");
+
+    let ahead = vec![TrustedFence {
+        boundary: "db".into(),
+        epoch: 5,
+        holder: "y".into(),
+    }];
+    assert!(!is_repeated(&LockSnapshot {
+        fences: ahead.clone(),
+        ..pending.clone()
+    }));
+    assert!(!is_repeated(&LockSnapshot {
+        untrusted_fences: ahead,
+        ..pending.clone()
+    }));
+
+    pending
+        .unreadable_fences
+        .insert("db".into(), UnreadFence::UnderWay);
+    assert!(!is_repeated(&pending), "the fence is unknown");
+}
+
 /// An unreadable boundary may enforce, and a late grant is safer than a wrongly active one.
 #[test]
 fn unreadable_boundary_blocks_grants_and_minting() {
@@ -660,7 +698,6 @@ fn new_boundary_generation_is_activated_again() {
             field_errors: vec![],
             evidence: Evidence::Unseen,
             has_backend: true,
-            refuses_by: None,
         };
         BoundaryEntry {
             name: "db".into(),
@@ -736,8 +773,8 @@ fn stale_cache_does_not_remove_a_boundary_from_the_status() {
         let BoundaryEntryState::Present { object, .. } = &mut counted.state else {
             panic!()
         };
-        Arc::make_mut(object).metadata.generation = Some(generation);
-        Arc::make_mut(object).metadata.uid = Some(uid.to_owned());
+        Arc::make_mut(object).object.metadata.generation = Some(generation);
+        Arc::make_mut(object).object.metadata.uid = Some(uid.to_owned());
         counted
     };
     let first = observed("CorrectnessCritical", version("b", 2));
@@ -892,7 +929,7 @@ fn the_status_shows_an_unset_mode_as_observe_if_the_operator_installs_a_guard() 
         let BoundaryEntryState::Present { object, .. } = &mut entry.state else {
             unreachable!()
         };
-        let spec = &mut Arc::make_mut(object).spec;
+        let spec = &mut Arc::make_mut(object).object.spec;
         (spec.type_, spec.mode) = (type_, None);
         spec.postgres.as_mut().unwrap().conditional_update =
             update.map(|update| serde_json::from_value(update).unwrap());
@@ -915,7 +952,6 @@ fn objects(reacquire: &str) -> BoundaryEntry {
             field_errors: vec![],
             evidence: Evidence::Unseen,
             has_backend: true,
-            refuses_by: None,
         },
     }
 }

@@ -3,6 +3,8 @@
 use fencedlock_core::api::{Fenced, WriteBoundary};
 use serde_json::Value;
 
+use fencedlock_rules::recorded_findings;
+
 use super::*;
 
 /// A proven database with its highest epoch. `applied_floor` is `None` for a guard with a single fence.
@@ -16,11 +18,10 @@ fn database(name: &str, highest: u64, applied_floor: Option<u64>) -> BoundaryEnt
         recorded_findings::from_status(object.status.as_ref().unwrap()).0,
     ));
     let state = BoundaryEntryState::Present {
-        object: Arc::new(object),
+        object: Arc::new(object.into()),
         field_errors: vec![],
         evidence,
         has_backend: true,
-        refuses_by: None,
     };
     BoundaryEntry {
         name: name.into(),

@@ -25,7 +25,7 @@ fn account(extra: &Value, change: impl FnOnce(&mut BoundaryEvidence)) -> Boundar
     else {
         unreachable!()
     };
-    Arc::make_mut(object).spec = serde_json::from_value(spec).unwrap();
+    Arc::make_mut(object).object.spec = serde_json::from_value(spec).unwrap();
     change(findings);
     entry
 }
