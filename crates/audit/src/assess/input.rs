@@ -188,7 +188,7 @@ fn add_detected(
     let undeclared = detected
         .unclassified
         .iter()
-        .map(|lock| lock.locate(lock.finding_with(traits)));
+        .map(|lock| lock.locate(lock.finding_with(traits.may_be_off(lock))));
     for (object, place, suppressions, finding) in detected.findings.into_iter().chain(undeclared) {
         record_findings(
             &mut result.findings,

@@ -9,7 +9,7 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::api::TokenKind;
 
-use super::{singleton, traits::WorkloadTraits};
+use super::singleton;
 
 /// The mechanism of a detected lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,12 +94,11 @@ impl DetectedLock {
 
     /// Returns the finding that reports this lock as undeclared.
     pub fn finding(&self) -> AuditFinding {
-        self.finding_with(&WorkloadTraits::default())
+        self.finding_with(false)
     }
 
-    /// Like [`Self::finding`], but says so if `traits` show that the election may be off.
-    pub(crate) fn finding_with(&self, traits: &WorkloadTraits) -> AuditFinding {
-        let may_be_off = traits.may_be_off(self);
+    /// Like [`Self::finding`], but says so if the election may be off.
+    pub(crate) fn finding_with(&self, may_be_off: bool) -> AuditFinding {
         let elects = elects(may_be_off);
         let (takes, declare) = if may_be_off {
             ("may take", "If the election is on, declare")

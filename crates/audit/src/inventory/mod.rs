@@ -4,7 +4,7 @@
 //! Start with [`Inventory::locks`]. Declared locks are evaluated in [`super::assess`].
 //!
 //! - `settings` recognises the names of flags and variables.
-//! - `workload`, `container`, `config` and `permissions` parse objects.
+//! - `workload`, `container`, `database`, `config` and `permissions` parse objects.
 //! - `elections` combines those objects with the definitions in `systems`.
 //! - `singleton` detects singleton patterns, and `concurrency` and `volumes` detect concurrent pods.
 //! - `entrypoint` decides whether a container runs the application of its image.
@@ -22,6 +22,7 @@ mod collect;
 mod concurrency;
 pub mod config;
 mod container;
+mod database;
 mod declarations;
 mod detected_lock;
 mod disjoint_locks;

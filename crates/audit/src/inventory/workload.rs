@@ -18,11 +18,11 @@ use serde_json::Value;
 use super::{
     concurrency::{self, PodConcurrency},
     container::{ParsedContainer, PodContext, parse_container},
+    database,
     detected_lock::ObjectFinding,
     relation::{self, Labels, Relation},
     run_command::RunLock,
     singleton::{self, Single},
-    traits,
 };
 use crate::source::GuardedDatabase;
 
@@ -204,7 +204,7 @@ pub(crate) fn parse(
         images: images_of(pods).collect(),
         database: pods
             .filter(|_| !singletons.is_empty())
-            .and_then(|pod| traits::database_of(pod, is_long_running)),
+            .and_then(|pod| database::database_of(pod, is_long_running)),
         singletons,
         suppressions,
         suppression_errors,

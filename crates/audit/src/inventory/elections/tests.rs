@@ -190,7 +190,7 @@ fn an_election_is_certain_only_if_the_input_enables_it() {
         let locks = UndeclaredLock::all(&detected, &[], &BTreeMap::new());
         assert_eq!(locks[0].fenceable(&coverages.traits), expected);
 
-        let finding = detected[0].finding_with(&coverages.traits);
+        let finding = detected[0].finding_with(coverages.traits.may_be_off(&detected[0]));
         assert_eq!(
             (finding.rule.id, &*finding.about),
             ("unclassified-leader-election", "m")
