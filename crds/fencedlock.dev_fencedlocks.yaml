@@ -149,7 +149,7 @@ spec:
                       identity:
                         default: Auto
                         description: |-
-                          Advanced. How the Lease's holder identity is read. `Auto`, the default, finds the holder's pod if the identity is
+                          Advanced. How the Lease's holder identity is read. `Auto`, the default, finds the owner's pod if the identity is
                           `<pod>` or `<pod>_<suffix>`. Write `Opaque` if the identity is free text that must not be matched with a
                           pod.
                         enum:
@@ -167,7 +167,7 @@ spec:
                             self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       podNamespace:
                         description: >-
-                          Advanced. The namespace that the holders' pods run in. Defaults to the lock's
+                          Advanced. The namespace that the owners' pods run in. Defaults to the lock's
                           own.
                         maxLength: 63
                         minLength: 1
@@ -217,7 +217,7 @@ spec:
                   by default.
                 properties:
                   holder:
-                    description: The identity of the term's holder, copied from `status.grant.holder`.
+                    description: The identity of the term's owner, copied from `status.grant.holder`.
                     maxLength: 512
                     minLength: 1
                     type: string
@@ -247,7 +247,7 @@ spec:
                         type: string
                       podUid:
                         description: |-
-                          The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+                          The UID of the owner's pod, if exactly one pod matches the identity. Compared only if present. None by
                           default.
                         maxLength: 64
                         type: string
@@ -454,7 +454,7 @@ spec:
                 type: string
               grant:
                 description: >-
-                  The current holder's grant. Absent if the lock is not held or the holder has no
+                  The current owner's grant. Absent if the lock is not held or the owner has no
                   epoch.
                 properties:
                   epoch:
@@ -507,7 +507,7 @@ spec:
                         type: string
                       podUid:
                         description: |-
-                          The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+                          The UID of the owner's pod, if exactly one pod matches the identity. Compared only if present. None by
                           default.
                         maxLength: 64
                         type: string
@@ -540,7 +540,7 @@ spec:
                   the lock has no owner.
                 properties:
                   grant:
-                    description: Whether the holder may work.
+                    description: Whether the owner may work.
                     enum:
                     - Active
                     - Pending
@@ -556,12 +556,12 @@ spec:
                     type: string
                   since:
                     description: |-
-                      The time since which the grant has been active, the lock's holders have been waiting continuously, or
+                      The time since which the grant has been active, the lock's owners have been waiting continuously, or
                       the term has been revoked.
                     format: date-time
                     type: string
                   waitsFor:
-                    description: The write boundary that the holder is waiting for.
+                    description: The write boundary that the owner is waiting for.
                     maxLength: 253
                     type: string
                 required:
@@ -748,7 +748,7 @@ spec:
                         type: string
                       podUid:
                         description: |-
-                          The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+                          The UID of the owner's pod, if exactly one pod matches the identity. Compared only if present. None by
                           default.
                         maxLength: 64
                         type: string

@@ -1800,7 +1800,7 @@ spec:
                     maxLength: 512
                     type: string
                   generation:
-                    description: The generation of the spec that was examined.
+                    description: The generation of the spec that was tested.
                     format: int64
                     type: integer
                   lastRefused:

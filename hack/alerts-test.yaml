@@ -96,7 +96,7 @@ tests:
       exp_annotations:
         summary: The operator cannot reach a lock's database or Redis server
         description: >-
-          Lock books/import has had a store that does not answer the operator for 2 minutes. Its guard is not being tested, and no new holder of its Lease can start. See which store: fencedlock status import -n books
+          Lock books/import has had a store that does not answer the operator for 2 minutes. Its guard is not being tested, and no new owner of its Lease can start. See which store: fencedlock status import -n books
   - alertname: FencedLockStoreUnreachable
     eval_time: 6m
     exp_alerts: []
@@ -302,7 +302,7 @@ tests:
       exp_annotations:
         summary: All replicas of the operator are standbys
         description: >-
-          No replica in namespace b leads, so no new owner gets an epoch. Check the holder of their election Lease (kubectl get leases -n b), and the operator's permissions: fencedlock check.
+          No replica in namespace b leads, so no new owner gets an epoch. Check the owner of their election Lease (kubectl get leases -n b), and the operator's permissions: fencedlock check.
 - name: Leases that lapse again and again alert, a single one does not
   interval: 1m
   input_series:

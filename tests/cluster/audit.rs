@@ -257,7 +257,7 @@ mod extended {
         for expected in [
             "web-5d8-x2x_1b2c",
             "(Deployment web)",
-            "changed holder 3 times",
+            "changed owner 3 times",
             "was created on ",
         ] {
             assert!(

@@ -118,7 +118,7 @@ async fn an_owner_that_renews_is_fenced_and_only_a_new_term_gets_in() {
     let (code, _, output) = revoke(&lab, &[]);
     assert!(
         code == 2
-            && output.contains("no holder has an epoch")
+            && output.contains("no owner has an epoch")
             && output.contains("there is no Lease \"a\""),
         "{code} {output}"
     );

@@ -33,7 +33,7 @@ groups:
     annotations:
       summary: The operator cannot reach a lock's database or Redis server
       description: >-
-        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has had a store that does not answer the operator for 2 minutes. Its guard is not being tested, and no new holder of its Lease can start. See which store: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has had a store that does not answer the operator for 2 minutes. Its guard is not being tested, and no new owner of its Lease can start. See which store: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockViolationRepaired
     expr: max by (lock_namespace, lock) (fencedlock_lock_problem{problem="ViolationRepaired"})
     labels:
@@ -112,7 +112,7 @@ groups:
     annotations:
       summary: All replicas of the operator are standbys
       description: >-
-        No replica in namespace {{ $labels.namespace }} leads, so no new owner gets an epoch. Check the holder of their election Lease
+        No replica in namespace {{ $labels.namespace }} leads, so no new owner gets an epoch. Check the owner of their election Lease
         (kubectl get leases -n {{ $labels.namespace }}), and the operator's permissions: fencedlock check.
   - alert: FencedLockLeasesLapse
     expr: increase(fencedlock_lease_renewal_failures_total[30m]) > 3

@@ -156,7 +156,7 @@ pub(super) async fn examine_one(
         return unexamined(
             boundary,
             format!(
-                "failed to request an examination: {}",
+                "failed to request a proof: {}",
                 error_message(&error)
             ),
         );
@@ -180,7 +180,7 @@ pub(super) async fn examine_one(
                 found,
                 answer: ExaminationResult::Made(Box::new(drill)),
             },
-            None => unexamined(None, "it was deleted during the examination".into()),
+            None => unexamined(None, "it was deleted during the proof".into()),
         },
         Ok(Err(error)) => unexamined(
             boundary,

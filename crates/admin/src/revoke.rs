@@ -89,7 +89,7 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
                 (request, json!({"revoke": revocation_patch(grant, reason)}))
             } else {
                 return Err(handle.error(format!(
-                    "there is nothing to revoke, because no holder has an epoch: {}",
+                    "there is nothing to revoke, because no owner has an epoch: {}",
                     epoch_message(&status)
                 )));
             };

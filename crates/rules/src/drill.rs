@@ -438,7 +438,7 @@ fn conduct(examined: &ExaminedBoundary, drill: Option<&Drill>) -> (Conduct, Opti
         .as_ref()
         .and_then(|boundary| boundary.metadata.generation);
     if drill.generation != declared {
-        return not_tested("the spec changed after the examination: run the drill again".into());
+        return not_tested("the spec changed after the proof: run the drill again".into());
     }
 
     if let Some(why) = &drill.failure {

@@ -75,7 +75,7 @@ pub fn evaluate(
     requirements: &PodRequirements,
 ) -> OwnerUnique {
     let Some(holder) = holder else {
-        return unknown(reason::NOBODY, "the lock has no holder".into());
+        return unknown(reason::NOBODY, "the lock has no owner".into());
     };
 
     let name = shorten(holder.as_str(), 80);

@@ -73,7 +73,7 @@ impl Stores<'_> {
         if !kind.can_refuse {
             omitted
                 .notes
-                .push("only its spec was checked. The operator examines the rest".to_owned());
+                .push("only its spec was checked. The operator tests the rest".to_owned());
             return (reading, omitted);
         }
 

@@ -87,7 +87,7 @@ pub(super) fn with_own_checks(
             .all(|problem| problem.reason != reason::RENEWALS_STOPPED)
     {
         let message =
-            "the holder has stopped renewing its Lease: check that another candidate is running";
+            "the owner has stopped renewing its Lease: check that another candidate is running";
         problems.push(Problem::new(reason::RENEWALS_STOPPED, message));
     }
 
@@ -204,7 +204,7 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
             "The data is NOT protected: a former owner can get past a guard."
         }
         (Some(Verdict::Enforced | Verdict::RiskAccepted), _) if is_outdated => {
-            "The data was protected as declared at the last check, but this status may be out of date."
+            "The data was protected as declared at the last proof, but this status may be out of date."
         }
         (Some(Verdict::Enforced), _) if is_locked_out => {
             "The data is protected, but an application is locked out: a guard refuses its writes."

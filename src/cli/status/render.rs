@@ -461,7 +461,7 @@ fn last_claim(additions: &BoundaryAdditions, now: Timestamp) -> Option<String> {
         .map(|every| format!(", expected every {every}"));
     let seen = match &additions.status.last_claim_at {
         Some(at) => format!(
-            "{} ago, as of the last check (fencedlock drill repeats it)",
+            "{} ago, as of the last proof (fencedlock drill repeats it)",
             age(at.0, now)
         ),
         None => expected.as_ref().map(|_| "none recorded".to_owned())?,

@@ -112,7 +112,7 @@ async fn a_missing_operator_is_distinguished_from_a_blocked_grant() {
     operator.stop().await;
     let outcome = run_to_end(&lab, &options, "true", &[]);
     outcome.assert(122, "the operator has not answered");
-    assert!(!outcome.stderr.contains("has no holder"), "{outcome:?}");
+    assert!(!outcome.stderr.contains("has no owner"), "{outcome:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -108,11 +108,11 @@ pub(super) const fn describe(risk: Risk) -> (&'static str, &'static str) {
     match risk {
         Risk::Expires => (
             "expires",
-            "the lock can expire while its holder still writes, and the next holder then starts",
+            "the lock can expire while its owner still writes, and the next owner then starts",
         ),
         Risk::Renewed => (
             "pause",
-            "a holder that pauses for too long loses the lock, and writes again when it resumes",
+            "an owner that pauses for too long loses the lock, and writes again when it resumes",
         ),
         Risk::Unknown => (
             "unknown",
@@ -120,11 +120,11 @@ pub(super) const fn describe(risk: Risk) -> (&'static str, &'static str) {
         ),
         Risk::Session => (
             "session",
-            "the lock ends with its connection, while the holder can still write on another one",
+            "the lock ends with its connection, while the owner can still write on another one",
         ),
         Risk::NoExpiry => (
             "no expiry",
-            "the lock outlives a crashed holder, and is lost in a failover or when it is deleted",
+            "the lock outlives a crashed owner, and is lost in a failover or when it is deleted",
         ),
         Risk::Singleton => (
             "one pod",

@@ -61,7 +61,7 @@ impl LeaseUse {
     /// Describes the holder, owning object, creation date and transitions of the Lease with this name.
     pub fn describe(&self, name: &str) -> String {
         let holder = if self.holder.is_empty() {
-            "has no holder".to_owned()
+            "has no owner".to_owned()
         } else {
             format!("is held by {:?}", shorten(&self.holder, 80))
         };
@@ -78,7 +78,7 @@ impl LeaseUse {
             .unwrap_or_default();
 
         let transitions = format!(
-            ", changed holder {} {}",
+            ", changed owner {} {}",
             self.transitions,
             if self.transitions == 1 {
                 "time"

@@ -26,7 +26,7 @@ pub(super) fn unidentified_owner(
 ) -> Option<Ineligibility> {
     let Some(pod) = uid.and_then(|uid| pods::find(pods, uid)) else {
         let message = format!(
-            "mode Enforce needs an owner that is a pod of ServiceAccount {}/{}: check the Lease's holder, \
+            "mode Enforce needs an owner that is a pod of ServiceAccount {}/{}: check the Lease's holder identity, \
              spec.serviceAccount.name and the lock's spec.coordinator.lease.podNamespace",
             account.namespace, account.name
         );

@@ -52,7 +52,7 @@ pub(crate) async fn open(
     let process = server_process(session).await?;
     if let Some((template, _)) = guards.iter().find(|(_, record)| record.server == process) {
         return Err(Error::refused(format!(
-            "this is not a copy: an operator has examined the guard of {} on this server since it started. Connect to \
+            "this is not a copy: an operator has tested the guard of {} on this server since it started. Connect to \
              the copy's server, or name the copy's schema at the end of the URL",
             template.boundary
         )));

@@ -281,7 +281,7 @@ pub(crate) fn recoverer(
 
 fn recovered(cause: &str, floor: Option<EpochFloor>) -> EventDraft {
     let action = floor.map_or_else(
-        || "The operator has examined the boundary there, and the current owner keeps its epoch".to_owned(),
+        || "The operator has tested the boundary there, and the current owner keeps its epoch".to_owned(),
         |floor| format!("The operator has voided every earlier claim, so workers take the fence again. Epochs continue above {floor}"),
     );
     EventDraft {

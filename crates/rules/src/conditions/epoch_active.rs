@@ -257,7 +257,7 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
         GrantOutcome::Revoked => inactive(reason::REVOKED, "the owner's term was revoked".into()),
         GrantOutcome::Released => inactive(
             reason::RELEASED,
-            format!("Lease {coordinator:?} has no holder"),
+            format!("Lease {coordinator:?} has no owner"),
         ),
         GrantOutcome::LeaseMissing => inactive(
             reason::LEASE_MISSING,

@@ -170,7 +170,7 @@ pub fn lease_renewed(
             on_lock::LEASE_RENEWED,
             true,
             reason::RENEWING,
-            "the holder renews its Lease",
+            "the owner renews its Lease",
         )
     })
 }

@@ -115,7 +115,7 @@ fn floor_not_applied(
 ) -> Ownership {
     let message = format!(
         "write boundary {boundary:?} has not applied epochFloor {floor}, so earlier claims are still valid \
-         there: the operator voids them once it can examine the database"
+         there: the operator voids them once it can test the database"
     );
 
     let since = find(&before.conditions, on_lock::EPOCH_ACTIVE)

@@ -114,7 +114,7 @@ fn operator_note(liveness: Liveness<'_>, namespaces: &[&str]) -> Option<Note> {
         Liveness::Running => return None,
         Liveness::Stopped { home, since } => format!(
             "no operator is running for {scope}: its heartbeat expired at {since}. Nothing tests the guards, \
-             and no new holder of a Lease gets an epoch. Check its pods: kubectl get pods -n {home}"
+             and no new owner of a Lease gets an epoch. Check its pods: kubectl get pods -n {home}"
         ),
         Liveness::LeadsWithoutHeartbeat { home } => format!(
             "cannot tell whether the operator in namespace {home} serves {scope}, because it sends no \

@@ -165,7 +165,7 @@ impl ProofEvidence {
             self.proven = None;
             None
         } else if found.voids_proof {
-            self.void(unfinished.map_or("the examination is incomplete", |(_, cause)| cause))
+            self.void(unfinished.map_or("the proof is incomplete", |(_, cause)| cause))
         } else {
             let proven = self.proven.as_ref();
             let proven =
