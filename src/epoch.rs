@@ -94,7 +94,7 @@ pub mod revoke {
 }
 
 pub mod term {
-    //! Detects terms, periods of uninterrupted ownership by one holder, from the fields of a Lease
+    //! Detects terms, uninterrupted periods with one owner, from the fields of a Lease
     //! (docs/development/design.md, Terms).
     //!
     //! Start with [`step`]. This module must not compute expiry: Lease times are compared for equality, never

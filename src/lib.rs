@@ -1,4 +1,4 @@
-//! fencedlock issues epochs (fencing tokens) to the holders of Kubernetes Leases, and proves that stores
+//! fencedlock issues epochs (fencing tokens) to the owners of Kubernetes Leases, and proves that stores
 //! refuse the writes of former owners. This library is for applications that hold or declare such locks.
 //!
 //! | module | purpose | feature |

@@ -87,7 +87,7 @@ async fn create(admin: &Requester, path: &str, object: Value) {
     assert_eq!(reply.status, 201, "{}", reply.message);
 }
 
-/// The memory of an operator that has examined the boundary three times, and its peak, in MiB.
+/// The memory of an operator that has tested the boundary three times, and its peak, in MiB.
 async fn memory(fixture: &Fixture) -> [f64; 2] {
     let lab = &fixture.lab;
     let options = ["--namespace", &lab.namespace];

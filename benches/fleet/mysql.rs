@@ -52,7 +52,7 @@ pub async fn run(
 
     operator.until_idle().await;
 
-    // The last boundary loses a trigger while no operator runs, and every boundary is examined after the restart.
+    // The last boundary loses a trigger while no operator runs, and every boundary is tested after the restart.
     operator.stop();
     let damaged = locks.last().unwrap();
     let drop_trigger = format!(

@@ -1,5 +1,5 @@
 //! Boundaries that compete for one server: the connections of many namespaces, and a repair behind a backlog of
-//! examinations.
+//! proofs.
 
 use std::{
     fs,
@@ -147,7 +147,7 @@ async fn exercise(
     operator.stop();
 }
 
-/// Measures how long a dropped trigger stays missing while every boundary of the server waits for an examination.
+/// Measures how long a dropped trigger stays missing while every boundary of the server waits for a proof.
 pub async fn repair() {
     let count = sized(100, 3);
     let (plane, client) = start_control_plane("bench-fleet-repair").await;

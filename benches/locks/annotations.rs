@@ -53,7 +53,7 @@ pub async fn measure(results: &mut Results) {
     );
 }
 
-/// The memory of an operator that has listed the locks and granted each to a new holder, and its peak, in MiB.
+/// The memory of an operator that has listed the locks and granted each to a new owner, and its peak, in MiB.
 async fn memory(plane: &ControlPlane, world: &World, round: i32) -> [f64; 2] {
     let holder = format!("holder-{round}");
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);

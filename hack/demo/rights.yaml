@@ -34,7 +34,7 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, list, watch]
-  # A holder's pod tells two lives of one identity apart. RBAC cannot limit this to some pods or fields.
+  # An owner's pod tells two lives of one identity apart. RBAC cannot limit this to some pods or fields.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]

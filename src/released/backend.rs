@@ -27,7 +27,7 @@ pub struct PermissionReader(pub(super) fencedlock_store::PermissionReader);
 /// otherwise the timeout or the connection error.
 pub type PollCallback = Arc<dyn Fn(Result<(), BackendError>) + Send + Sync>;
 
-/// An examination that has had its turn in a queue, and has not started yet.
+/// A proof attempt that has had its turn in a queue, and has not started yet.
 pub type QueuedReport<'a> = BoxFuture<'a, Result<Report, ExamineError>>;
 
 /// The operator's interface to one write boundary. Every call is idempotent; the caller applies the timeout.
@@ -55,7 +55,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
         request: &'a ExamineRequest,
     ) -> BoxFuture<'a, Result<Examination, BackendError>>;
 
-    /// Examines the boundary like [`Backend::examine`], with the complete result.
+    /// Tests the boundary like [`Backend::examine`], with the complete result.
     fn report<'a>(
         &'a self,
         request: &'a ExamineRequest,
@@ -63,8 +63,8 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Box::pin(async move { Ok(self.examine(request).await?.into()) })
     }
 
-    /// Waits until the store has capacity for an examination, and returns [`Backend::report`] unstarted. The
-    /// operator calls this method, and applies its timeout only to the examination.
+    /// Waits until the store has capacity for a proof attempt, and returns [`Backend::report`] unstarted. The
+    /// operator calls this method, and applies its timeout only to the proof attempt.
     fn queue_report<'a>(
         &'a self,
         request: &'a ExamineRequest,
@@ -73,7 +73,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Box::pin(std::future::ready(self.report(request)))
     }
 
-    /// Lists everything that is wrong with the store's set-up, after an examination that stopped at the first
+    /// Lists everything that is wrong with the store's set-up, after a proof attempt that stopped at the first
     /// missing privilege, role or table. Changes nothing, and does not affect the verdict.
     fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, BackendError>> {
         Box::pin(async { Ok(Vec::new()) })
@@ -97,7 +97,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
     }
 
     /// Returns a future that reports changes while it is polled. `None` if the receiver has no change
-    /// notifications; the next examination then detects the changes.
+    /// notifications; the next proof attempt then detects the changes.
     fn follow(&self, _on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
         None
     }
@@ -125,7 +125,7 @@ pub trait Backends: Send + Sync + fmt::Debug {
     /// Returns the backend, or `None` for an external receiver or a type that this version does not support.
     fn backend(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>>;
 
-    /// Returns the backend that examines a boundary, whose guard may depend on the lock's coordinator.
+    /// Returns the backend that tests a boundary, whose guard may depend on the lock's coordinator.
     /// `lock` is `None` if it is missing or malformed.
     fn backend_for_lock(
         &self,

@@ -52,7 +52,7 @@ impl BackendError {
     }
 }
 
-/// A failed examination, classified by its effect on the last proof.
+/// A failed proof attempt, classified by its effect on the last proof.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ExamineError {

@@ -1,4 +1,4 @@
-//! The released evidence about a boundary, which has no room for the reason of a check that did not finish.
+//! The released evidence about a boundary, which has no room for the reason of a proof attempt that did not finish.
 
 use fencedlock_core::{
     api::{
@@ -26,7 +26,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp}
 /// The observed behaviour of a boundary.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Evidence {
-    /// The boundary has not been examined: it comes from a manifest or was just created.
+    /// The boundary has not been tested: it comes from a manifest or was just created.
     #[default]
     Unseen,
     /// This version has no backend for the boundary's type.
@@ -50,11 +50,11 @@ impl Evidence {
 /// A backend's findings about a boundary. Each message gives the problem, its location and the remedy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BoundaryFindings {
-    /// Whether the findings come from an examination rather than only from a recorded status.
+    /// Whether the findings come from a proof attempt rather than only from a recorded status.
     pub examined: bool,
-    /// The cause, if the examination ended early.
+    /// The cause, if the proof attempt ended early.
     pub unfinished: Option<String>,
-    /// Whether the guard is installed: a complete examination found it unaltered, or the status says so.
+    /// Whether the guard is installed: a complete proof attempt found it unaltered, or the status says so.
     pub stands: bool,
     /// The message, if another lock's guard is installed on the same target.
     pub shared: Option<String>,
@@ -66,7 +66,7 @@ pub struct BoundaryFindings {
     pub writer_bypass: Option<String>,
     /// The message, if a probe's write was refused although it must be accepted.
     pub owner_refused: Option<String>,
-    /// The examination or an applicable probe was inconclusive. In mode Enforce, this affects the verdict
+    /// The proof attempt or an applicable probe was inconclusive. In mode Enforce, this affects the verdict
     /// only without a fresh complete proof.
     pub inconclusive: Option<String>,
     /// The last complete proof.
@@ -301,16 +301,16 @@ impl ActivationState {
     }
 }
 
-/// Inputs for the status of the current holder and its epoch.
+/// Inputs for the status of the current owner and its epoch.
 #[derive(Clone, Copy, Debug)]
 pub struct OwnerFacts<'a> {
     /// The Lease's name, or the external system's.
     pub coordinator: &'a str,
     /// The highest epoch that was minted.
     pub epoch: Option<Epoch>,
-    /// The holder of the Lease, if its identity is valid for a grant.
+    /// The owner of the Lease, if its identity is valid for a grant.
     pub holder: Option<&'a Holder>,
-    /// The reason why the current holder does or does not have a grant.
+    /// The reason why the current owner does or does not have a grant.
     pub standing: &'a GrantOutcome,
     /// The grant.
     pub grant: Option<&'a Grant>,
@@ -324,7 +324,7 @@ pub struct OwnerFacts<'a> {
     pub is_reading: bool,
 }
 
-/// The status of the current holder and its epoch.
+/// The status of the current owner and its epoch.
 pub fn ownership(
     facts: &OwnerFacts<'_>,
     before: &FencedLockStatus,

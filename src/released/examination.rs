@@ -1,4 +1,4 @@
-//! The released results of an examination, which have a field for each kind of finding.
+//! The released results of a proof attempt, which have a field for each kind of finding.
 
 use fencedlock_core::api::{
     DrillProbe, KeyFences, LimitName, ObservedWriter, Problem, conditions::reason,
@@ -24,7 +24,7 @@ pub struct NamedLimit {
     pub detail: String,
 }
 
-/// The results of examining a boundary: its guard, server, probes and bypasses.
+/// The results of testing a boundary: its guard, server, probes and bypasses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Examination {
     /// The guard's properties, which determine the required probe outcomes.
@@ -58,12 +58,12 @@ pub struct Examination {
     pub notes: Vec<String>,
     /// The guards of other boundaries in the same store.
     pub others: Vec<OtherGuard>,
-    /// The cause, if the examination ended early. The findings up to that point remain valid.
+    /// The cause, if the proof attempt ended early. The findings up to that point remain valid.
     pub unfinished: Option<String>,
 }
 
 impl Examination {
-    /// Creates an examination with no findings.
+    /// Creates a proof attempt with no findings.
     pub const fn begun(profile: Profile, server: String, guard: String) -> Self {
         Self {
             profile,
@@ -86,7 +86,7 @@ impl Examination {
     }
 }
 
-/// An examination, together with findings that no probe depends on.
+/// A proof attempt, together with findings that no probe depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Report {
@@ -101,10 +101,10 @@ pub struct Report {
     /// In mode Observe, whether the API server warns the pods of the fenced ServiceAccount that mode Enforce
     /// would refuse.
     pub warns: bool,
-    /// Whether the examination is incomplete for a reason that voids the last proof, such as a missing
+    /// Whether the proof attempt is incomplete for a reason that voids the last proof, such as a missing
     /// permission.
     pub voids_proof: bool,
-    /// The reason to report for an unfinished examination, instead of `Inconclusive`.
+    /// The reason to report for an unfinished proof attempt, instead of `Inconclusive`.
     pub unproven_reason: Option<&'static str>,
     /// The container images of the fenced ServiceAccount's pods.
     pub images: Vec<String>,
@@ -121,7 +121,7 @@ pub struct Report {
     /// Findings with their fixes, for `status.problems`. They do not affect the verdict. A bypass that is not
     /// repeated here is listed without a fix.
     pub problems: Vec<Problem>,
-    /// The mistake in the set-up that ended the examination early.
+    /// The mistake in the set-up that ended the proof attempt early.
     fault: Option<SetupFault>,
 }
 

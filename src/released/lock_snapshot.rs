@@ -114,9 +114,9 @@ pub struct LockSnapshot {
     pub older: Option<String>,
     /// The Lease.
     pub lease: LeaseRead,
-    /// The holder's pod.
+    /// The owner's pod.
     pub pod: PodRead,
-    /// The uids of the pods that exist in the holders' namespace, or `None` if they were not listed.
+    /// The uids of the pods that exist in the owners' namespace, or `None` if they were not listed.
     pub living: Option<BTreeSet<String>>,
     /// The lock's boundaries, starting with those in `spec.writeBoundaries`.
     pub boundaries: Vec<BoundaryEntry>,

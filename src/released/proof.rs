@@ -14,7 +14,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::{error::BackendError, evidence::BoundaryFindings, examination::Examination};
 
-/// Derives the evidence for a verdict from an examination and the last complete proof. Also returns the proof to keep.
+/// Derives the evidence for a verdict from a proof attempt and the last complete proof. Also returns the proof to keep.
 pub fn conclude(
     examination: &Examination,
     previous: Option<&Proven>,

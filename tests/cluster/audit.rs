@@ -187,7 +187,7 @@ mod extended {
         assert_eq!(bare["verdict"], "Unenforced", "the worse verdict applies");
     }
 
-    /// With the chart's permissions, a paginated list finds Leases with their holder and workload. Heartbeat and
+    /// With the chart's permissions, a paginated list finds Leases with their owner and workload. Heartbeat and
     /// identity Leases are ignored.
     #[tokio::test]
     async fn undeclared_leases_are_found() {

@@ -59,7 +59,7 @@ async fn invalid_holders_are_reported_and_isolated() {
         let lock = lab.until_active(&name, 1, holder).await;
         assert_eq!(condition(&lock, on::OWNER_UNIQUE).status, "Unknown");
     }
-    // An empty or absent spec means no holder.
+    // An empty or absent spec means no owner.
     for (name, spec) in [("empty", Some(Default::default())), ("none", None)] {
         lab.declare(name, "CorrectnessCritical").await;
         lab.lease(name).put_spec(spec).await;

@@ -381,7 +381,7 @@ async fn replicas_that_disagree_about_a_failure_do_not_fight() {
     })
     .await;
     let version = || async { lab.locks().get("a").await.unwrap().resource_version() };
-    // The second replica still copies the results of the boundary's first examinations into the status. After
+    // The second replica still copies the results of the boundary's first proofs into the status. After
     // that, both keep reconciling without a write. In a fight, each reconcile would write.
     eventually(
         "two reconciles by each replica without a write",
@@ -402,7 +402,7 @@ async fn replicas_that_disagree_about_a_failure_do_not_fight() {
     .await;
 }
 
-/// If the holder changes while its grant is Pending, the grant is abandoned and its epoch stays consumed.
+/// If the owner changes while its grant is Pending, the grant is abandoned and its epoch stays consumed.
 #[tokio::test]
 async fn an_abandoned_grant_consumes_its_epoch() {
     let lab = Lab::new().await;

@@ -170,7 +170,7 @@ fn until_leading(elector: &mut Process) {
     assert!(line.contains("leading"), "{line:?}");
 }
 
-/// The holder that the Lease names now.
+/// The owner that the Lease names now.
 async fn holder(lab: &Lab) -> String {
     lab.lease("a")
         .api

@@ -110,7 +110,7 @@ async fn hand_over(backend: &dyn Backend, owner: &Owner) -> Activation {
     .await
 }
 
-/// Examines until a stale write is accepted or no check is inconclusive. Also returns the proof that counts afterwards.
+/// Tests until a stale write is accepted or no check is inconclusive. Also returns the proof that counts afterwards.
 async fn examine(
     backend: &dyn Backend,
     owner: Option<&Owner>,
@@ -197,7 +197,7 @@ async fn check_managed_guard(store: &impl Store) {
     tokio::join!(hand_over(backend, &winner), hand_over(replica, &loser));
     assert_fenced(store, backend, &winner, &[&loser]).await;
 
-    // An examination proves the guard, and leaves the fence as it was.
+    // The guard is proven, and the fence stays as it was.
     let (report, proof) = examine(backend, Some(&winner), None).await;
     assert_eq!(
         proof.as_ref().map(|proof| proof.contract),

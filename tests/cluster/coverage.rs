@@ -331,7 +331,7 @@ async fn a_table_of_another_lock_is_covered_while_that_guard_is_proven() {
         "another lock guards each target, but is not proven",
     )
     .await;
-    // `revoke` and `recover` wait for that proof, which here follows their first examination.
+    // `revoke` and `recover` wait for that proof, which here follows their first proof attempt.
     let revoke = tokio::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args([
             "revoke",

@@ -1,5 +1,5 @@
 //! Two concurrent operators crash repeatedly during takeovers. No epoch is lost, repeated or granted twice,
-//! and the final holder gets its grant.
+//! and the final owner gets its grant.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -90,7 +90,7 @@ async fn drill_reports_refusals_without_disturbing_the_owner() {
     assert_eq!(sqlstate(&owner, "update t set v = 'x'").await, "ok");
     let after = lab.locks().get("a").await.unwrap().status.unwrap();
     assert_eq!((after.epoch, &after.grant), (before.epoch, &before.grant));
-    // Each drill is an examination of its own, and a status stays small.
+    // Each drill is a proof of its own, and a status stays small.
     let first = lab.boundaries().get("db").await.unwrap().status.unwrap();
     let (code, report) = report(&lab, &[]);
     assert!(

@@ -46,7 +46,7 @@ async fn replica(lab: &Lab, identity: &str) -> RunningOperator {
     )
 }
 
-/// Waits until the election's Lease has this holder.
+/// Waits until the election's Lease has this owner.
 async fn until_leader(lab: &Lab, identity: &str) {
     let leases = lab.lease("fencedlock-operator").api;
     let is_leader = |lease: Option<&k8s_openapi::api::coordination::v1::Lease>| {
@@ -192,7 +192,7 @@ async fn reelected_leader_keeps_the_findings_of_other_replicas() {
         .await
         .unwrap()
         .boxed();
-    // Slow down the examination, so that the lock is evaluated first.
+    // Slow down the proof, so that the lock is evaluated first.
     db.behave(Behaviour::Slow);
     let before = first.reconciles_of(&lab, "a");
     set_leader(None, "fencedlock_leader 1").await;

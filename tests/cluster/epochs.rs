@@ -61,7 +61,7 @@ async fn a_takeover_a_release_and_a_return_each_get_their_epoch() {
     assert_eq!(epoch(&released), Some(2), "the epoch stays as the floor");
     lease.put(Some("pg-0"), Some(2), acquired_at(40)).await;
     lab.until_active("a", 3, "pg-0").await;
-    // The other representation of a Lease without a holder.
+    // The other representation of a Lease without an owner.
     lease.put(None, Some(2), acquired_at(41)).await;
     lab.until("a", "a release", |s| s.grant.is_none()).await;
     lease.put(Some("pg-0"), Some(3), acquired_at(42)).await;
@@ -259,7 +259,7 @@ fn with_stale_first_list(
     (Client::new(service, "default"), served)
 }
 
-/// Only the Lease's holder keeps an epoch, regardless of what other clients write to the status.
+/// Only the Lease's owner keeps an epoch, regardless of what other clients write to the status.
 #[tokio::test]
 async fn a_zombie_cannot_get_the_next_epoch() {
     let lab = Lab::new().await;

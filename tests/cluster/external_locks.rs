@@ -34,7 +34,7 @@ pub fn is_owned(status: &FencedLockStatus, epoch: u64, holder: &str) -> bool {
         && owner.is_some_and(|owner| owner.holder.as_deref() == Some(holder))
 }
 
-/// Covers the first examination through to a restored lock service, with the on-call commands.
+/// Covers the first proof through to a restored lock service, with the on-call commands.
 #[tokio::test(flavor = "multi_thread")]
 async fn worker_that_takes_the_fence_owns_the_lock() {
     let lab = Lab::new().await;

@@ -35,7 +35,7 @@ fn url_at(db: &Db, port: u16, role: &str) -> String {
         .replace(&format!(":{}/", db.port), &format!(":{port}/"))
 }
 
-/// Requests examinations until the status has these standbys, on the timeline with this number.
+/// Requests proofs until the status has these standbys, on the timeline with this number.
 async fn until_standbys(lab: &Lab, timeline: u8, expected: &[StandbyState]) {
     let api = Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
     eventually(

@@ -1,4 +1,4 @@
-//! Pins what users see for each kind of result of an examination: verdicts, conditions, limits, problems and
+//! Pins what users see for each kind of result of a proof: verdicts, conditions, limits, problems and
 //! warnings. The expected text is in `pinned_statuses.txt`.
 //!
 //! The scripted stores implement the released traits, so this is also the test of their adapters.
@@ -30,7 +30,7 @@ use fencedlock_lab::Lab;
 
 type ExamineResult = Result<Report, ExamineError>;
 
-/// A store whose examinations return what the test has set.
+/// A store whose proofs return what the test has set.
 struct Scripted {
     result: Mutex<ExamineResult>,
     on_change: Mutex<Option<ChangeCallback>>,
@@ -82,7 +82,7 @@ impl Backends for Stores {
     }
 }
 
-/// A lock and a boundary of one name, with the result of the first examinations and perhaps of later ones.
+/// A lock and a boundary of one name, with the result of the first proofs and perhaps of later ones.
 struct Case {
     name: &'static str,
     spec: Value,
@@ -353,7 +353,7 @@ async fn shown(lab: &Lab, names: &[&str]) -> String {
                 && (object.kind.as_deref(), object.name.as_deref())
                     == (Some("WriteBoundary"), Some(name))
         });
-        // The verdict before the arrow depends on whether a status was written during the first examination.
+        // The verdict before the arrow depends on whether a status was written during the first proof.
         let describe = |event: &Event| {
             let note = event.note.as_deref().unwrap().rsplit(" → ").next().unwrap();
             format!("warning: {} | {note}\n", event.reason.as_deref().unwrap())
@@ -385,7 +385,7 @@ async fn until_shown(lab: &Lab, names: &[&str], expected: &str) {
     .await;
 }
 
-/// Separates the statuses after the first examinations from those after the later ones.
+/// Separates the statuses after the first proofs from those after the later ones.
 const LATER: &str = "# After the later examinations\n\n";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

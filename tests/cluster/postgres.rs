@@ -374,7 +374,7 @@ async fn bypass_and_its_removal_are_detected() {
     );
 }
 
-/// With two active replicas, an older examination must not overwrite the other replica's finding.
+/// With two active replicas, an older proof must not overwrite the other replica's finding.
 #[tokio::test]
 async fn replica_does_not_overwrite_a_newer_finding() {
     let lab = Lab::new().await;
@@ -385,7 +385,7 @@ async fn replica_does_not_overwrite_a_newer_finding() {
         .operator_with(&[&lab.namespace], Arc::new(backends.clone()))
         .await;
     until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
-    // Another replica records a finding, minutes before this one's next examination.
+    // Another replica records a finding, minutes before this one's next proof.
     let bypass = fencedlock::boundary::proof::Bypass {
         by_writer: true,
         text: "writer role \"app\" owns table t".into(),
@@ -429,7 +429,7 @@ async fn replica_does_not_overwrite_a_newer_finding() {
 }
 
 /// The fence is above the grant, after a manual change or a Kubernetes restore. The verdict is updated, and
-/// the current holder gets an epoch above the fence.
+/// the current owner gets an epoch above the fence.
 #[tokio::test]
 async fn fence_above_the_grant_updates_the_verdict_and_epoch() {
     let lab = Lab::new().await;
@@ -586,7 +586,7 @@ async fn a_declaration_that_a_restore_took_back_counts_again() {
         ))
         .await
         .unwrap();
-    // Changing the declaration triggers an examination.
+    // Changing the declaration triggers a proof.
     lab.patience("3s").await;
     let is_proven = |b: Option<&WriteBoundary>| {
         b.and_then(|b| b.status.as_ref()).is_some_and(|s| {
@@ -858,7 +858,7 @@ async fn invalid_secret_is_reported_and_fixable_without_a_restart() {
     until_verdict(&lab, BoundaryVerdict::Unproven, "Observing").await;
 }
 
-/// A restarted operator keeps its proofs and writes nothing. A finding remains until the next examination.
+/// A restarted operator keeps its proofs and writes nothing. A finding remains until the next proof attempt.
 #[tokio::test]
 async fn a_restart_forgets_no_proof_and_writes_nothing() {
     let lab = Lab::new().await;
@@ -926,7 +926,7 @@ async fn a_restart_forgets_no_proof_and_writes_nothing() {
     until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
 }
 
-/// No scheduled examination is due during this test: the catalogue check brings each verdict.
+/// No scheduled proof is due during this test: the poll of the catalogue brings each verdict.
 #[tokio::test]
 async fn a_created_and_a_renamed_table_are_noticed_between_examinations() {
     let lab = Lab::new().await;

@@ -1,4 +1,4 @@
-//! The status describes the present: outages, holders that stopped renewing, privileges and missing claims.
+//! The status describes the present: outages, owners that stopped renewing, privileges and missing claims.
 
 use std::net::SocketAddr;
 

@@ -157,7 +157,7 @@ async fn a_successor_without_a_password_hash_still_locks_out_the_former_owner() 
     );
 }
 
-/// The first examination reports the bypasses without affecting clients.
+/// The first proof reports the bypasses without affecting clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn unrestricted_server_is_reported() {
     let lab = Lab::new().await;

@@ -82,7 +82,7 @@ async fn odd_clients_keep_their_epoch() {
         "renewals by the unreliable client caused reconciles"
     );
 
-    // A different holder is detected immediately, and the unusual client's return starts a new term.
+    // A different owner is detected immediately, and the unusual client's return starts a new term.
     lab.lease("both")
         .put(Some("z"), Some(40), acquired_at(40))
         .await;

@@ -183,7 +183,7 @@ async fn an_owner_that_renews_is_fenced_and_only_a_new_term_gets_in() {
             && output.contains("epoch 3 admits no writer"),
         "{output}"
     );
-    // The same holder is admitted again in a new term.
+    // The same owner is admitted again in a new term.
     lease.release().await;
     lab.until("a", "the release", |s| {
         has_condition(s, on::EPOCH_ACTIVE, "False", "Released")

@@ -273,7 +273,7 @@ async fn watches_that_hang_fail_the_liveness_probe() {
     );
 }
 
-/// The operator reports losing the API server and catches up on reconnecting. The same holder after an
+/// The operator reports losing the API server and catches up on reconnecting. The same owner after an
 /// intervening one is a new term.
 #[tokio::test]
 async fn disconnected_operator_reports_it_and_catches_up() {

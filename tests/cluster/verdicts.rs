@@ -87,7 +87,7 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         (Behaviour::Gone, "new", "2"),
         (Behaviour::Refuses, "newer", "3"),
     ]) {
-        // Change the holder while minting is blocked. Otherwise the previous holder could get the epoch.
+        // Change the owner while minting is blocked. Otherwise the previous owner could get the epoch.
         lab.lease("a")
             .put(Some(holder), Some(turn), acquired_at(turn.into()))
             .await;

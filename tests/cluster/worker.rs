@@ -187,7 +187,7 @@ async fn each_outcome_has_its_exit_code() {
             .is_ok_and(|stat| !stat.contains(") Z "))
     })
     .await;
-    // A waiting worker prints the holder immediately, and again when it gives up.
+    // A waiting worker prints the owner immediately, and again when it gives up.
     lab.lease("a")
         .put(Some("somebody-else"), Some(9), acquired_at(9))
         .await;
@@ -399,7 +399,7 @@ async fn a_write_that_is_delivered_late_is_refused() {
     );
 }
 
-/// Without an operator, the new holder gets no grant and does not start its command. A restarted operator
+/// Without an operator, the new owner gets no grant and does not start its command. A restarted operator
 /// catches up.
 #[tokio::test(flavor = "multi_thread")]
 async fn while_no_operator_runs_nothing_unfenced_starts() {

@@ -244,7 +244,7 @@ impl Model for Failover {
             Action::Poll => self.poll(&mut state),
             Action::RestartOperator => state.knows_position = false,
             Action::Void => self.void(&mut state)?,
-            // The examination that ends a recovery reads the server too.
+            // The proof that ends a recovery reads the server too.
             Action::Finish => {
                 self.poll(&mut state);
                 state.recovery.take_if(|(_, is_applied)| *is_applied)?;

@@ -77,7 +77,7 @@ struct RecordedTerm {
 /// Whether an epoch belongs to a grant or a revocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 enum EpochKind {
-    /// The epoch was granted to the holder: `status.grant`.
+    /// The epoch was granted to the owner: `status.grant`.
     Grant,
     /// The epoch has no holder: `status.revoked`. `ended` is set once the revoked term was observed to end.
     Revocation { ended: bool },
@@ -657,7 +657,7 @@ impl State {
             grant = grant.map(|g| Granted { active: true, ..g });
         }
         if (decision.epoch, &grant) == (Epoch::new(lock.epoch).ok(), &lock.grant) {
-            // A fence is ahead, but there is no holder to mint a higher epoch for.
+            // A fence is ahead, but there is no owner to mint a higher epoch for.
             return Step::Idle;
         }
         let record = Record {

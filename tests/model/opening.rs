@@ -1,6 +1,6 @@
 //! A model of opening and closing a PostgreSQL guard (`deletionPolicy: Open`).
 //!
-//! A boundary is deleted and then recreated with another UID. The opening for the first one, an examination of each
+//! A boundary is deleted and then recreated with another UID. The opening for the first one, a proof of each
 //! one, two writers without a claim, a former owner and an owner above the fence run in any order. A step that holds
 //! the installation's lock is atomic.
 
@@ -11,7 +11,7 @@ enum Defect {
     None,
     /// The opening does not compare the boundary's UID.
     UidIgnored,
-    /// An examination closes the guard without asking the API server.
+    /// A proof closes the guard without asking the API server.
     StaleExaminationCloses,
     ClosingDoesNotWait,
     /// The guard reads its state from the transaction's snapshot.
@@ -53,7 +53,7 @@ enum Writer {
     Admitted,
 }
 
-/// The steps of an examination. It may fail after any of them, and start again.
+/// The steps of a proof. It may fail after any of them, and start again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 enum Examination {
     #[default]
@@ -63,7 +63,7 @@ enum Examination {
     Prove,
 }
 
-/// The UIDs of the two boundaries, which are also the indexes of their examinations.
+/// The UIDs of the two boundaries, which are also the indexes of their proofs.
 const FIRST: usize = 0;
 const SECOND: usize = 1;
 

@@ -67,7 +67,7 @@ seccompProfile:
   resources: [leases]
   verbs: [get, list, watch]
 {{- if include "fencedlock.isEnabled" (list .Values.rbac.readPods true) }}
-# A holder's pod tells two lives of one identity apart. RBAC cannot limit this to some pods or fields.
+# An owner's pod tells two lives of one identity apart. RBAC cannot limit this to some pods or fields.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch]

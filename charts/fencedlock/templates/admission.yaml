@@ -133,7 +133,7 @@ spec:
   policyName: {{ $name }}-authorize
   validationActions: [Deny]
 ---
-# A lock's status describes its holder's pod, so its author must be allowed to read the pods that the operator reads for it.
+# A lock's status describes its owner's pod, so its author must be allowed to read the pods that the operator reads for it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -1,7 +1,7 @@
 {{- if .Values.rbac.auditRole }}
 # Bound to nobody. Who runs `fencedlock audit --cluster` or `fencedlock ui` needs it, in one namespace or, with --all-namespaces, in the whole cluster:
 #   kubectl create clusterrolebinding fencedlock-audit --clusterrole={{ include "fencedlock.name" . }}-audit --user=USER
-# It reads. Of pods it gets one by its name, to tell the workload of a Lease's holder, and of namespaces the one that is audited, to tell a wrong name;
+# It reads. Of pods it gets one by its name, to tell the workload of a Lease's owner, and of namespaces the one that is audited, to tell a wrong name;
 # without these rights it does not tell. Workloads and their ConfigMaps show locks that are no Leases.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -25,7 +25,7 @@ use super::{
     lock::{DRAIN_ALLOWANCE, LockHandle},
 };
 
-/// Has all testable boundaries of the lock examined concurrently. The results are sorted by name.
+/// Has all testable boundaries of the lock tested concurrently. The results are sorted by name.
 pub async fn examine(handle: &LockHandle, lock: &FencedLock) -> Result<Vec<ExaminedBoundary>> {
     let mut boundaries: BTreeMap<_, _> = lock
         .spec
@@ -92,7 +92,7 @@ async fn examine_while(
         };
 
         let has_settled = |boundary: Option<&WriteBoundary>| !boundary.is_some_and(is_pending);
-        // Examine again, whether or not the wait succeeds.
+        // Test again, whether or not the wait succeeds.
         drop(
             timeout(
                 remaining,
@@ -155,10 +155,7 @@ pub(super) async fn examine_one(
     {
         return unexamined(
             boundary,
-            format!(
-                "failed to request a proof: {}",
-                error_message(&error)
-            ),
+            format!("failed to request a proof: {}", error_message(&error)),
         );
     }
 
@@ -213,7 +210,7 @@ fn drill_result<'a>(
 mod tests {
     use super::*;
 
-    /// The examination for another client's later request also started after this request, so it counts. An
+    /// The proof for another client's later request also started after this request, so it counts. An
     /// earlier one does not.
     #[test]
     fn only_examinations_started_after_the_request_count() {

@@ -68,7 +68,7 @@ impl FencingReport {
     }
 }
 
-/// Examines each boundary, and reports whether it refuses all owners from before `epoch`. Earlier proofs do
+/// Tests each boundary, and reports whether it refuses all owners from before `epoch`. Earlier proofs do
 /// not count, because a restore may have removed a guard.
 pub async fn verify(handle: &LockHandle, lock: &FencedLock, epoch: Epoch) -> Result<FencingReport> {
     let examined = examine_settled(handle, lock).await?;

@@ -200,7 +200,7 @@ fn scales_out(scaler: &Value, workload: &ObjectId, namespace: &Arc<str>) -> bool
         && spec["maxReplicaCount"] != 1
 }
 
-/// The namespace and name of each Lease whose holder is one of the workload's pods.
+/// The namespace and name of each Lease whose owner is one of the workload's pods.
 fn held_leases(workload: &Value, values: &[Value]) -> Vec<(String, String)> {
     let is_own = |pod: &&Value| {
         selector(workload).next().is_some()

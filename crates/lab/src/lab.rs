@@ -502,7 +502,7 @@ impl Lab {
         }
     }
 
-    /// Waits until the lock has an active grant of this epoch for this holder.
+    /// Waits until the lock has an active grant of this epoch for this owner.
     pub async fn until_active(&self, name: &str, epoch: u64, holder: &str) -> FencedLock {
         self.until(name, &format!("epoch {epoch} active for {holder}"), |s| {
             is_active(s, epoch, holder)

@@ -32,7 +32,7 @@ pub const LONG_LEASE: [&str; 3] = [
 ];
 
 impl LeaseClient {
-    /// Lets the Lease of a stopped holder expire after a second, instead of its full duration.
+    /// Lets the Lease of a stopped owner expire after a second, instead of its full duration.
     pub async fn expire(&self) {
         let patch =
             kube::api::Patch::Merge(serde_json::json!({"spec": {"leaseDurationSeconds": 1}}));
@@ -86,7 +86,7 @@ impl LeaseClient {
         }
     }
 
-    /// Makes the Lease expire in a second, as if its holder had stopped.
+    /// Makes the Lease expire in a second, as if its owner had stopped.
     pub async fn shorten(&self) {
         let spec = self.api.get(&self.name).await.unwrap().spec.unwrap();
         self.put_spec(Some(LeaseSpec {
@@ -106,7 +106,7 @@ impl LeaseClient {
             .unwrap()
     }
 
-    /// Releases as client-go does: no holder, a duration of one second, fresh times, the counter kept.
+    /// Releases as client-go does: no owner, a duration of one second, fresh times, the counter kept.
     pub async fn release(&self) {
         let mut lease = self.api.get(&self.name).await.unwrap();
         let spec = lease.spec.as_mut().unwrap();

@@ -363,7 +363,7 @@ impl Fixture {
         self.report_status(replica, "Succeeded", exit).await;
     }
 
-    /// Renews the Lease for its holder, and returns the time of that write. The holder's clock is ahead, so a
+    /// Renews the Lease for its owner, and returns the time of that write. The owner's clock is ahead, so a
     /// deletion precedes an exit at that time however slowly the test runs.
     pub async fn renew_before_exit(&self) -> Timestamp {
         let time = Timestamp::now() + Duration::from_mins(10);

@@ -54,7 +54,7 @@ pub struct Bypass {
 struct State {
     fence: Option<Fence>,
     activations: Vec<(Epoch, Option<Holder>)>,
-    /// Flaws injected into the canary of each examination.
+    /// Flaws injected into the canary of each proof.
     flaws: BTreeSet<Flaw>,
     bypasses: Vec<Bypass>,
     /// The server's identity, which changes at a failover.
@@ -90,7 +90,7 @@ impl Memory {
         self.locked(|state| state.flaws = flaws.into_iter().collect());
     }
 
-    /// Replaces the bypasses that examinations report.
+    /// Replaces the bypasses that proofs report.
     pub fn bypass(&self, bypasses: Vec<Bypass>) {
         self.locked(|state| state.bypasses = bypasses);
     }
@@ -100,7 +100,7 @@ impl Memory {
         self.locked(|state| (state.fence, state.server) = (fence, state.server + 1));
     }
 
-    /// The number of examinations so far.
+    /// The number of proofs so far.
     pub fn examinations(&self) -> u64 {
         self.locked(|state| state.examinations)
     }

@@ -39,7 +39,7 @@ use super::{
 };
 
 /// Whether a boundary's status has a proof of a guard without the snapshot check. It must not count, even while the
-/// server cannot be examined.
+/// server cannot be tested.
 pub fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
     let proof = boundary
         .status

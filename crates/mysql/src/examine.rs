@@ -98,7 +98,7 @@ pub(super) async fn examine(
 
 /// One proof. On failure, `report` keeps the findings so far.
 struct Examiner<'a> {
-    /// The boundary with the version of the guard that is examined.
+    /// The boundary with the version of the guard that is tested.
     context: &'a Context,
     /// The boundary with the current version of the guard.
     latest: &'a Context,

@@ -235,7 +235,7 @@ async fn denied(
     Ok(missing)
 }
 
-/// Whether the holder of any lock is looked up as a pod. Also true if the locks cannot be listed.
+/// Whether the owner of any lock is looked up as a pod. Also true if the locks cannot be listed.
 async fn needs_pods(client: &Client, namespaces: &[String]) -> bool {
     let has_pod = |lock: &FencedLock| {
         lock.spec

@@ -47,7 +47,7 @@ pub struct Settings {
     pub reconcile_timeout: Duration,
     /// Timeout for an activation or a fence read.
     pub backend_timeout: Duration,
-    /// Timeout for the examination of one boundary.
+    /// Timeout for the proof of one boundary.
     pub proof_timeout: Duration,
     /// Server-side timeout of a watch request, after which the watch reconnects. A dead connection is
     /// detected 5 s later, and delays takeovers until then.

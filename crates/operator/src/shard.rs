@@ -119,7 +119,7 @@ pub(super) struct ShardJobs {
     pub(super) activations: BackgroundJobs<ObjectKey, ActivationId, Activation>,
     /// Fence reads, by boundary. Each is used to mint at most one epoch.
     pub(super) fence_reads: BackgroundJobs<ObjectKey, SpecVersion, FenceRead>,
-    /// The boundaries' examinations and proofs.
+    /// The boundaries' proof attempts and proofs.
     pub(super) proofs: Arc<Proofs>,
     /// The workers' permissions, compared with the guarded targets.
     pub(super) coverage: CoverageChecks,

@@ -28,7 +28,7 @@ pub struct SharedState {
     /// The readings of each boundary's proofs, by namespace and name.
     pub(super) replication: WeakMap<(String, String), ReplicationLog>,
     pub(super) polls: WeakMap<ServerKey, SharedPoll>,
-    /// The reply to `COMMAND` is large, and a changed user has all boundaries of a server examined at once. Parsing it
+    /// The reply to `COMMAND` is large, and a changed user has all boundaries of a server tested at once. Parsing it
     /// for each of them would stall the operator.
     pub(super) commands: RecentReads<ServerKey, Arc<[ServerCommand]>>,
 }

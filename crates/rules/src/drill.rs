@@ -1,10 +1,10 @@
-//! Builds the drill report for incident reviews from the operator's examinations and, optionally, from a run
+//! Builds the drill report for incident reviews from the operator's proofs and, optionally, from a run
 //! with real workers.
 //!
 //! These types define the versioned JSON format. Within a version, fields may be added, but none is removed
 //! or changes its meaning.
 //!
-//! Start with [`report`]. Requesting examinations, running workers and rendering tables belong elsewhere.
+//! Start with [`report`]. Requesting proofs, running workers and rendering tables belong elsewhere.
 
 use std::collections::BTreeMap;
 
@@ -28,16 +28,16 @@ use crate::lock::is_boundary_reason;
 /// The version of the JSON format.
 pub const VERSION: &str = "fencedlock.dev/drill/v1";
 
-/// The outcome of an examination request.
+/// The outcome of a proof request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExaminationResult {
-    /// The operator examined the boundary.
+    /// The operator tested the boundary.
     Made(Box<Drill>),
-    /// No examination was returned. Holds the reason and the suggested action.
+    /// No proof was returned. Holds the reason and the suggested action.
     None(String),
 }
 
-/// One boundary of the lock, with the outcome of its examination request.
+/// One boundary of the lock, with the outcome of its proof request.
 #[derive(Clone, Debug)]
 pub struct ExaminedBoundary {
     /// The boundary's name.
@@ -151,7 +151,7 @@ pub struct Rehearsed {
     pub server: Option<String>,
     /// The number of stale writes to the canary that were refused.
     pub refused: u32,
-    /// The operator's record of the examination.
+    /// The operator's record of the proof.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
 }
@@ -215,7 +215,7 @@ pub struct RealRefusals {
     pub refused: Option<u64>,
 }
 
-/// Returns the reason to skip a boundary, or `None` if an examination should be requested.
+/// Returns the reason to skip a boundary, or `None` if a proof should be requested.
 pub fn skip_reason(boundary: Option<&WriteBoundary>) -> Option<String> {
     let Some(boundary) = boundary else {
         return Some(
@@ -362,7 +362,7 @@ impl Rehearsed {
     }
 }
 
-/// Evaluates the examination of one boundary.
+/// Evaluates the proof of one boundary.
 pub fn boundary_result(examined: &ExaminedBoundary) -> Rehearsed {
     let status = examined
         .found
@@ -722,7 +722,7 @@ mod tests {
             "{bypassed:?}"
         );
         assert_eq!(bypassed.boundaries[0].open.as_deref(), Some("R: why"));
-        // The examination or the verdict refers to an earlier generation.
+        // The proof or the verdict refers to an earlier generation.
         let evaluated_at = |generation: i64| {
             let mut found = boundary("Postgres", "Proven", json!({"mode": "Enforce"}));
             found.metadata.generation = Some(2);

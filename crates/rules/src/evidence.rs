@@ -134,7 +134,7 @@ impl LockState {
     }
 
     /// Whether a fence disagrees with the lock: it differs from the active grant, or the lock is vacant and
-    /// the fence still admits the holder of an earlier epoch. This happens if the receiver was restored, or
+    /// the fence still admits the owner of an earlier epoch. This happens if the receiver was restored, or
     /// an owner left before its activation there.
     pub fn is_missed_by(&self, fence: Option<&(Epoch, String)>) -> bool {
         match self {

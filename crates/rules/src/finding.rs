@@ -1,6 +1,6 @@
 //! What is known to be wrong with a boundary, or worth saying about it.
 //!
-//! An examination returns [`Findings`], and the operator adds those of its own checks. The verdict, the conditions,
+//! A proof attempt returns [`Findings`], and the operator adds those of its own checks. The verdict, the conditions,
 //! `status.limits`, `status.problems` and the Events all derive from that list.
 
 use fencedlock_core::{
@@ -42,7 +42,7 @@ pub enum Reason {
     Bypass,
     /// The attempt at a proof ended early. Its other findings remain valid.
     Unfinished(Obstacle),
-    /// Something else stands in the way of a proof, such as an inconclusive probe or a failed check.
+    /// Something else stands in the way of a proof, such as an inconclusive probe or a failed step.
     Unproven(Obstacle),
     /// A crash or restart of the store may lose the fence.
     NotDurable,

@@ -55,7 +55,7 @@ pub struct RequiredBoundary {
     pub found: BoundaryLookup,
 }
 
-/// The `OwnerUnique` condition: whether the holder is a single run of a single process.
+/// The `OwnerUnique` condition: whether the owner is a single run of a single process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnerUnique {
     /// `True` or `Unknown`, never `False`: a Lease records only an identity, so two running processes that
@@ -85,9 +85,9 @@ pub struct LockVerdictInput<'a> {
     pub boundaries: &'a [RequiredBoundary],
     /// The names of the boundaries that have not reached the current owner's epoch.
     pub behind: &'a [&'a str],
-    /// The reason and message, if the current holder cannot get its epoch until a fault is fixed.
+    /// The reason and message, if the current owner cannot get its epoch until a fault is fixed.
     pub stuck: Option<(&'static str, &'a str)>,
-    /// Whether the holder is a single run of a single process.
+    /// Whether the owner is a single run of a single process.
     pub owner: &'a OwnerUnique,
     /// The reason and message for `EpochMonotonic=False`, if epochs went backwards.
     pub went_back: Option<(&'static str, &'a str)>,
@@ -466,7 +466,7 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         ));
     }
 
-    // This is more urgent than a missing proof: the holder cannot work, and boundaries that await activation
+    // This is more urgent than a missing proof: the owner cannot work, and boundaries that await activation
     // still admit the former owner.
     if let Some((reason, message)) = facts.stuck {
         return Some((Verdict::Unproven, reason, message.to_owned()));

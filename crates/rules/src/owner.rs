@@ -1,4 +1,4 @@
-//! The `OwnerUnique` condition: whether the cluster shows a lock's holder to be a single run of a single
+//! The `OwnerUnique` condition: whether the cluster shows a lock's owner to be a single run of a single
 //! process.
 //!
 //! Start with [`evaluate`]. The Lease alone cannot distinguish two processes that share an identity, so every
@@ -21,10 +21,10 @@ use fencedlock_core::{
 
 use super::lock::OwnerUnique;
 
-/// The result of reading a holder's pod.
+/// The result of reading an owner's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PodRead {
-    /// No read was attempted: there is no holder, or its identity is opaque or not a pod name.
+    /// No read was attempted: there is no owner, or its identity is opaque or not a pod name.
     NotSought,
     /// There is no pod of that name.
     Missing,
@@ -61,7 +61,7 @@ pub struct PodRequirements {
     pub containers: Vec<String>,
 }
 
-/// Evaluates whether the holder is a single run of a single process.
+/// Evaluates whether the owner is a single run of a single process.
 ///
 /// A container that started after the lock was acquired may be the restarted owner or a sidecar. This is
 /// reported but starts no term (docs/development/design.md, Terms). The times are comparable because they come from one
@@ -103,7 +103,7 @@ pub fn evaluate(
     evaluate_pod(holder, lease, grant, pod, requirements)
 }
 
-/// The condition for a holder whose identity is meant to name a pod, from the result of reading that pod.
+/// The condition for an owner whose identity is meant to name a pod, from the result of reading that pod.
 fn evaluate_pod(
     holder: &Holder,
     lease: Option<&LeaseView>,
@@ -176,7 +176,7 @@ const fn unknown(reason: &'static str, message: String) -> OwnerUnique {
     }
 }
 
-/// The message for a boundary that identifies owners by pod when the holder's pod is unknown.
+/// The message for a boundary that identifies owners by pod when the owner's pod is unknown.
 pub fn unknown_pod_message(holder: &Holder) -> String {
     format!(
         "it identifies owners by pod, and {:?} matches no pod (see OwnerUnique). Use the pod's name or \
@@ -197,7 +197,7 @@ pub fn unknown_account_pod_message(holder: &Holder, account: &str) -> String {
     )
 }
 
-/// The message for a grant that is held back because the holder's process may have owned the lock before.
+/// The message for a grant that is held back because the owner's process may have owned the lock before.
 pub fn process_reuse_message(holder: &Holder, reused: &ProcessReuse) -> String {
     let name = shorten(holder.as_str(), 80);
     let before = reused.epoch.map_or_else(

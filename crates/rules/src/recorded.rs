@@ -239,7 +239,7 @@ pub(crate) fn note_possible_refusal(problem: &mut Problem) {
     }
 }
 
-/// Whether the conditions report the same lapse of a Lease as `message`, which names the holder and its last renewal.
+/// Whether the conditions report the same lapse of a Lease as `message`, which names the owner and its last renewal.
 pub(crate) fn reports_lapse(conditions: &[Condition], message: &str) -> bool {
     find(conditions, on_lock::LEASE_RENEWED).is_some_and(|condition| {
         Truth::of(&condition.status) == Truth::False && condition.message == message

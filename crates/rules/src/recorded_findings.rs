@@ -11,9 +11,9 @@ use crate::{
     finding::{Finding, Findings, Obstacle, Reason},
 };
 
-/// Recovers the findings from a status, for a process that has not examined the boundary yet. Also returns
+/// Recovers the findings from a status, for a process that has not tested the boundary yet. Also returns
 /// whether the recorded verdict was `Proven` or `RiskAccepted`. Findings stay valid until the next
-/// examination, as does a proof unless it expires first.
+/// proof attempt, as does a proof unless it expires first.
 pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     let proven = find(&status.conditions, on_boundary::PROVEN);
     let mut text = proven.map(|condition| condition.message.clone());

@@ -241,7 +241,7 @@ fn check_logs(
     }
 
     let name = &owner.name;
-    // Some clients keep the previous holder's `acquireTime`.
+    // Some clients keep the previous owner's `acquireTime`.
     let elected = elected.filter(|elected| elected >= owner_created);
     let elected = elected
         .ok_or_else(|| format!("the Lease does not say when pod {name} acquired it. {BY_HAND}"))?;

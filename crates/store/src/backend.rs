@@ -34,7 +34,7 @@ pub struct Observation {
     pub trusted: bool,
 }
 
-/// The parameters of an examination.
+/// The parameters of a proof attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExamineRequest {
     /// Whether to reinstall an altered guard. Initially false, so that the finding is reported before the
@@ -50,7 +50,7 @@ pub struct ExamineRequest {
     /// The owner whose term was revoked. Its account's permissions are checked like an owner's, because its
     /// process may still be running.
     pub revoked: Option<Owner>,
-    /// The namespace of the holders' pods, if it differs from the boundary's.
+    /// The namespace of the owners' pods, if it differs from the boundary's.
     pub pods_in: Option<String>,
     /// The party that moves the fence.
     pub moved_by: MovedBy,
@@ -113,7 +113,7 @@ pub enum Recovery {
     Unsupported,
 }
 
-/// A change that a backend detects between examinations.
+/// A change that a backend detects between proof attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     /// The guard was changed.
@@ -129,7 +129,7 @@ pub type ChangeCallback = Arc<dyn Fn(Change) + Send + Sync>;
 /// otherwise the timeout or the connection error.
 pub type PollCallback = Arc<dyn Fn(Result<(), StoreError>) + Send + Sync>;
 
-/// Whether an examination may wait for other work in its store.
+/// Whether a proof attempt may wait for other work in its store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
     /// It is due by its schedule.
@@ -138,13 +138,13 @@ pub enum Urgency {
     Urgent,
 }
 
-/// An examination that has had its turn in a queue, and has not started yet.
+/// A proof attempt that has had its turn in a queue, and has not started yet.
 pub type QueuedExamination<'a> = BoxFuture<'a, Result<Examination, ExamineError>>;
 
 /// A fence read that has had its turn in a queue, and has not started yet.
 pub type QueuedFenceRead<'a> = BoxFuture<'a, Result<Observation, StoreError>>;
 
-/// For a store whose examinations wait in no queue.
+/// For a store whose proof attempts wait in no queue.
 pub fn unqueued<'a>(
     examination: impl Future<Output = Result<Examination, ExamineError>> + Send + 'a,
 ) -> BoxFuture<'a, QueuedExamination<'a>> {
@@ -171,8 +171,8 @@ pub trait Backend: Send + Sync + fmt::Debug {
         is_contract_withdrawn: bool,
     ) -> BoxFuture<'a, Result<Handover, StoreError>>;
 
-    /// Waits until the store has capacity for an examination, and returns it unstarted, so that the caller's timeout
-    /// does not include the wait. The examination installs missing parts of the guard, searches for bypasses and runs
+    /// Waits until the store has capacity for a proof attempt, and returns it unstarted, so that the caller's timeout
+    /// does not include the wait. The proof attempt installs missing parts of the guard, searches for bypasses and runs
     /// the probes. It leaves application data unchanged.
     fn examine<'a>(
         &'a self,
@@ -185,12 +185,12 @@ pub trait Backend: Send + Sync + fmt::Debug {
         StoreError::TimedOut(timeout)
     }
 
-    /// Whether [`Backend::diagnose`] can show more than an examination that ended early with this fault.
+    /// Whether [`Backend::diagnose`] can show more than a proof attempt that ended early with this fault.
     fn can_diagnose(&self, fault: Option<SetupFault>) -> bool {
         fault.is_some_and(SetupFault::follows_login)
     }
 
-    /// Lists everything that is wrong with the store's set-up, after an examination that stopped at the first
+    /// Lists everything that is wrong with the store's set-up, after a proof attempt that stopped at the first
     /// missing privilege, role or table, or before a boundary is applied. It includes the limits that the spec
     /// accepts. Changes nothing, and does not affect the verdict.
     fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
@@ -221,7 +221,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
     }
 
     /// Returns a future that reports changes, and the result of each poll, while it is polled. A store outside the
-    /// cluster is polled at least every 10 s, with a timeout of at most 8 s. With `None`, only the next examination
+    /// cluster is polled at least every 10 s, with a timeout of at most 8 s. With `None`, only the next proof attempt
     /// detects a change.
     fn follow(
         &self,
@@ -231,7 +231,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
         None
     }
 
-    /// What polls and examinations have read about the store's replication after the given time, oldest first. Does
+    /// What polls and proof attempts have read about the store's replication after the given time, oldest first. Does
     /// not query the store.
     fn replication_after(&self, _since: Instant) -> Vec<(Instant, Reading)> {
         Vec::new()

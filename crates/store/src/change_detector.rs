@@ -1,10 +1,10 @@
-//! Decides whether the result of a poll calls for an examination. It is pure: each backend reads its own store.
+//! Decides whether the result of a poll calls for a proof. It is pure: each backend reads its own store.
 //!
 //! | backend | differs from the others |
 //! |---|---|
-//! | PostgreSQL | the first poll can confirm the status, so a restart of the operator examines no intact guard |
-//! | MySQL | an examination replaces the state that the next poll is compared with |
-//! | Redis | an examination that saw another state makes the next poll count as a change. No [`Indicators`] are set, because an activation restores a lost fence |
+//! | PostgreSQL | the first poll can confirm the status, so a restart of the operator tests no intact guard |
+//! | MySQL | a proof replaces the state that the next poll is compared with |
+//! | Redis | a proof that saw another state makes the next poll count as a change. No [`Indicators`] are set, because an activation restores a lost fence |
 //! | ServiceAccount | a broken guard is reported at every poll |
 
 use std::{
@@ -35,15 +35,15 @@ pub struct Indicators {
     /// Whether the guard needs repair. It is reported once a minute, because it may have been repaired and broken
     /// again between two equal polls.
     pub needs_repair: bool,
-    /// Whether an examination is needed now, even if nothing changed.
+    /// Whether a proof is needed now, even if nothing changed.
     pub needs_examination: bool,
     /// Whether the poll shows, without an earlier one to compare with, that nothing changed while no operator ran.
     pub confirms_status: bool,
 }
 
-/// Compares the polls of one boundary. `S` holds everything whose change calls for an examination at once.
+/// Compares the polls of one boundary. `S` holds everything whose change calls for a proof at once.
 pub struct ChangeDetector<S> {
-    /// The state that the next poll is compared with. An examination may replace it, or clear it to make the next
+    /// The state that the next poll is compared with. A proof may replace it, or clear it to make the next
     /// poll count as the first.
     pub known: Option<S>,
     epoch: u64,
@@ -75,7 +75,7 @@ impl<S> Default for ChangeDetector<S> {
     }
 }
 
-/// Limits the examinations that one kind of refusal causes.
+/// Limits the proofs that one kind of refusal causes.
 #[derive(Default)]
 struct RefusalThrottle {
     reported: u64,
@@ -83,7 +83,7 @@ struct RefusalThrottle {
 }
 
 impl RefusalThrottle {
-    /// Records a reading, and returns whether it calls for an examination. The first poll shows refusals of any
+    /// Records a reading, and returns whether it calls for a proof. The first poll shows refusals of any
     /// age, so it must not delay the report of new ones.
     fn update(
         &mut self,
@@ -107,7 +107,7 @@ impl RefusalThrottle {
 }
 
 impl<S: PartialEq> ChangeDetector<S> {
-    /// Records a poll, and returns whether it calls for an examination.
+    /// Records a poll, and returns whether it calls for a proof.
     pub fn update(&mut self, state: S, poll: Indicators, now: Instant) -> bool {
         let may_refresh = self
             .reported_at

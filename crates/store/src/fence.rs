@@ -33,7 +33,7 @@ pub struct Owner {
     pub epoch: Epoch,
     /// The holder identity from the Lease. `None` admits no writer.
     pub holder: Option<Holder>,
-    /// The UID of the holder's pod, if the holder is known to be exactly one pod.
+    /// The UID of the owner's pod, if the owner is known to be exactly one pod.
     pub pod_uid: Option<String>,
 }
 

@@ -133,8 +133,8 @@ impl Sample {
     }
 }
 
-/// The latest readings of a store, from polls and examinations alike. A standby that only one poll has seen is
-/// therefore not lost while the examination waits in a queue.
+/// The latest readings of a store, from polls and proofs alike. A standby that only one poll has seen is
+/// therefore not lost while the proof waits in a queue.
 #[derive(Debug, Default)]
 pub struct ReplicationLog(Mutex<LogState>);
 

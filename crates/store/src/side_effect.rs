@@ -31,7 +31,7 @@ impl SideEffect {
         )
     }
 
-    /// The finding that ends an examination.
+    /// The finding that ends a proof attempt.
     pub fn finding(&self) -> Finding {
         let fix = Fix::spec(&json!({"acceptSideEffects": [self.name]})).map(Fix::accepting_risk);
         Finding::new(

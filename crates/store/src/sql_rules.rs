@@ -51,7 +51,7 @@ pub fn never_pauses(service: &str) -> String {
     )
 }
 
-/// What to report of an interrupted examination. A fence that differs from the lock's owner is always reported,
+/// What to report of an interrupted proof attempt. A fence that differs from the lock's owner is always reported,
 /// because it must be raised even if another check failed.
 pub fn keep_partial(
     request: &ExamineRequest,
@@ -89,7 +89,7 @@ pub fn no_claim_seen(account: &str, field: &str) -> Finding {
     Finding::limit(LimitName::NoClaimSeen, detail)
 }
 
-/// The limit of a guard with a fence per key. Add it last: an interrupted examination that would drop a limit
+/// The limit of a guard with a fence per key. Add it last: an interrupted proof attempt that would drop a limit
 /// voids the proof.
 pub fn ticket_order_not_checked() -> Finding {
     default_limit(LimitName::TicketOrderNotChecked)

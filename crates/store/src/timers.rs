@@ -11,10 +11,10 @@ pub const POLL_PERIOD: Duration = Duration::from_secs(10);
 pub struct Timers {
     /// The time between two polls of a SQL database.
     pub sql_poll: Duration,
-    /// The minimum time between two examinations that only refresh a count of writes, or revisit an
+    /// The minimum time between two proofs that only refresh a count of writes, or revisit an
     /// unchanged fault.
     pub refresh: Duration,
-    /// The time between two examinations while claims are overdue, could not be read, or are awaited
+    /// The time between two proofs while claims are overdue, could not be read, or are awaited
     /// after a reset.
     pub claims_poll: Duration,
     /// How long a store may fail to answer before that is reported. It is longer than `sql_poll`, so

@@ -24,7 +24,7 @@ pub struct WorkerGrant<'a> {
     pub epoch: Epoch,
     pub claim: &'a str,
     pub delivery: ClaimDelivery,
-    /// The password whose hash is part of the holder's identity.
+    /// The password whose hash is part of the owner's identity.
     pub password: &'a Password,
     /// Whether the lock has a boundary in this store.
     pub has_boundary: bool,

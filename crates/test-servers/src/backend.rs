@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 
 /// Short forms of the calls that the operator makes on a [`Backend`].
 pub trait BackendExt: Backend {
-    /// Waits for the turn of a routine examination, and runs it.
+    /// Waits for the turn of a routine proof, and runs it.
     fn report<'a>(
         &'a self,
         request: &'a ExamineRequest,

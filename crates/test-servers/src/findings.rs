@@ -7,7 +7,7 @@ use fencedlock_rules::{
 };
 use fencedlock_store::Examination;
 
-/// Short forms for reading the findings of an examination, or of the evidence that follows from it.
+/// Short forms for reading the findings of a proof attempt, or of the evidence that follows from it.
 pub trait FindingsExt {
     fn findings(&self) -> &Findings;
 
@@ -51,7 +51,7 @@ pub trait FindingsExt {
         Some(self.findings().unproven_cause()?.1.to_owned())
     }
 
-    /// The reason of an unfinished examination, unless it is `Inconclusive`.
+    /// The reason of an unfinished proof attempt, unless it is `Inconclusive`.
     fn unproven_reason(&self) -> Option<&'static str> {
         Some(self.findings().unproven_cause()?.0).filter(|cause| *cause != reason::INCONCLUSIVE)
     }

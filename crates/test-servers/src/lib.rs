@@ -1,7 +1,7 @@
 //! Real PostgreSQL, MySQL and Redis servers for tests and benchmarks, and boundaries on them. Each store has a module
 //! and a feature.
 //!
-//! Start with a module's `Server`. [`BackendExt`] examines and activates a boundary without an operator. Each store's
+//! Start with a module's `Server`. [`BackendExt`] tests and activates a boundary without an operator. Each store's
 //! unit tests compile this crate, so the facade, the operator and the audit may not come in. No product code may
 //! depend on it.
 

@@ -282,7 +282,7 @@ impl Server {
     }
 
     /// Asserts that the owner of epoch 2 can write, that only mode Enforce refuses its predecessor, and that an
-    /// examination finds nothing wrong.
+    /// proof finds nothing wrong.
     pub async fn assert_guarded(&self, backend: &MySql, mode: &str) {
         let refusal = if mode == "Enforce" { NOT_OWNER } else { OK };
         assert_eq!(
@@ -534,7 +534,7 @@ pub fn is_proven(report: &Examination) -> bool {
         .is_some()
 }
 
-/// Examines a boundary, and asserts that it is proven.
+/// Tests a boundary, and asserts that it is proven.
 pub async fn prove(backend: &MySql) -> Examination {
     let report = examine(backend).await;
     assert!(is_proven(&report), "{report:#?}");

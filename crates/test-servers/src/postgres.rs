@@ -350,7 +350,7 @@ pub async fn examine(boundary: &Postgres) -> Examination {
         .unwrap()
 }
 
-/// Whether an examination is a complete proof by itself.
+/// Whether a proof attempt is a complete proof by itself.
 pub fn is_proven(examined: &Examination) -> bool {
     conclude(examined, None, Some(1), Timestamp::now())
         .1

@@ -429,12 +429,12 @@ pub async fn activate(boundary: &Redis, epoch: u64, name: &str) -> Activation {
     boundary.activate_now(&as_owner(epoch, name)).await.unwrap()
 }
 
-/// Examines a boundary whose lock has the given owner.
+/// Tests a boundary whose lock has the given owner.
 pub async fn examine(boundary: &Redis, epoch: u64, name: &str) -> Examination {
     report(boundary, epoch, name).await.unwrap()
 }
 
-/// The same examination as the operator receives it.
+/// The same proof as the operator receives it.
 pub async fn report(boundary: &Redis, epoch: u64, name: &str) -> Result<Examination, ExamineError> {
     let request = ExamineRequest {
         is_known: true,

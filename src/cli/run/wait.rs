@@ -94,7 +94,7 @@ impl Waiter<'_> {
         }
     }
 
-    /// Returns after `--wait`, but only once an attempt has failed or found a live holder. Otherwise a short
+    /// Returns after `--wait`, but only once an attempt has failed or found a live owner. Otherwise a short
     /// wait would never get a free or abandoned Lease.
     async fn lease_timeout(&self, start: Instant) -> EarlyExit {
         let Some(wait) = self.options.wait else {
@@ -163,7 +163,7 @@ impl Waiter<'_> {
         })
     }
 
-    /// Reports the first other holder. Never returns.
+    /// Reports the first other owner. Never returns.
     async fn report_holder<T>(&self) -> T {
         let mut attempts = self.attempts.clone();
         if self.options.wait.is_none_or(|wait| !wait.get().is_zero())

@@ -221,7 +221,7 @@ fn coordinator(details: &LockDetails, now: Timestamp) -> String {
     }
 }
 
-/// The holder of a Lease, its last renewal, its duration, and when it expired.
+/// The owner of a Lease, its last renewal, its duration, and when it expired.
 fn describe_lease(
     name: &str,
     lease: &LeaseView,

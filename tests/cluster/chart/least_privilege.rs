@@ -165,7 +165,7 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
     );
     assert_eq!(check(&client, &scope, None).await.unwrap(), [""; 0]);
 
-    // A lock with a Lease gets its epochs, and the check asks for the pods that would identify its holder.
+    // A lock with a Lease gets its epochs, and the check asks for the pods that would identify its owner.
     lab.declare("b", "CorrectnessCritical").await;
     lab.lease("b").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("b", 1, "x").await;

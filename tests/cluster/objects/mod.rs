@@ -295,7 +295,7 @@ impl ObjectFixture {
         )
     }
 
-    /// Declares a boundary that is examined every ten seconds, and its lock.
+    /// Declares a boundary that is tested every ten seconds, and its lock.
     pub async fn declare(&self, kubernetes: Value) {
         self.declare_every("10s", kubernetes).await;
     }
@@ -630,7 +630,7 @@ async fn target_and_binding_changes_are_detected_immediately() {
         .await;
 }
 
-/// A holder that the guard cannot identify gets no grant. The reason is reported, and existing access is
+/// An owner that the guard cannot identify gets no grant. The reason is reported, and existing access is
 /// kept.
 #[tokio::test]
 async fn holder_without_a_pod_is_reported_and_recoverable() {

@@ -33,7 +33,7 @@ fn grant(fixture: &Fixture, account: &str, rule: Value) {
     );
 }
 
-/// Examines with a new backend, which has no cached RBAC. Also returns whether the guard is proven.
+/// Tests with a new backend, which has no cached RBAC. Also returns whether the guard is proven.
 async fn examine(fixture: &Fixture) -> (Examination, bool) {
     let backend = fixture.backend(Duration::ZERO).await;
     eventually("a conclusive examination", async || {

@@ -399,7 +399,7 @@ async fn a_controller_with_external_effects_is_never_enforced() {
     })
     .await;
 
-    // The next operator knows the effects only from the status until it has examined the boundary.
+    // The next operator knows the effects only from the status until it has tested the boundary.
     operator.stop().await;
     lab.boundaries()
         .delete("acme", &Default::default())

@@ -1,4 +1,4 @@
-//! Examinations of an intact guard, and of guards with defects.
+//! Proofs of an intact guard, and of guards with defects.
 
 use std::time::Duration;
 

@@ -22,7 +22,7 @@ async fn patch_lease(lab: &Lab, patch: Value) {
         .unwrap();
 }
 
-/// Gives the Lease for an hour to a holder whose clock is off by some days.
+/// Gives the Lease for an hour to an owner whose clock is off by some days.
 async fn hold_with_clock_error(lab: &Lab, days: i64) {
     let renewed = MicroTime(Timestamp::now() + SignedDuration::from_hours(24 * days));
     patch_lease(

@@ -300,7 +300,7 @@ fn invalid_verdict(declared: &Declared<LockObject>) -> fencedlock_rules::lock::L
     }
 }
 
-/// Reads the `OwnerUnique` condition: whether the holder identifies a single process lifetime.
+/// Reads the `OwnerUnique` condition: whether the holder identity denotes a single process lifetime.
 fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
     let condition =
         status.and_then(|status| find(&status.conditions, conditions::lock::OWNER_UNIQUE));

@@ -42,7 +42,7 @@ pub enum LockMechanism {
     },
     /// A Lease in a cluster.
     Lease {
-        /// A description of the Lease's holder, owning object, creation date and transitions.
+        /// A description of the Lease's owner, owning object, creation date and transitions.
         seen: String,
     },
     /// A workload relies on running as a single instance.

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::detected_lock::{DetectedLock, LockMechanism};
 
-/// How often each Lease has changed its holder.
+/// How often each Lease has changed its owner.
 pub(crate) type LeaseTransitions = BTreeMap<ObjectId, u64>;
 
 /// A Lease that an application uses as a lock.

@@ -24,7 +24,7 @@ pub(crate) struct UndeclaredLock<'a> {
     /// The workloads and Leases.
     pub(crate) detected: Vec<&'a DetectedLock>,
     pub(crate) sites: Vec<&'a LockSite>,
-    /// How often the lock's Lease has changed its holder.
+    /// How often the lock's Lease has changed its owner.
     pub(crate) transitions: Option<u64>,
 }
 

@@ -86,7 +86,7 @@ struct Undeclared<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     expiry_seconds: Option<f64>,
     fenceable: FenceableAnswer,
-    /// How often the Lease has changed its holder; absent unless the Lease itself was read.
+    /// How often the Lease has changed its owner; absent unless the Lease itself was read.
     #[serde(skip_serializing_if = "Option::is_none")]
     transitions: Option<u64>,
     /// The calls in source code.

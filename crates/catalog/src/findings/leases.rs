@@ -58,7 +58,7 @@ impl LeaseUse {
         })
     }
 
-    /// Describes the holder, owning object, creation date and transitions of the Lease with this name.
+    /// Describes the owner, owning object, creation date and transitions of the Lease with this name.
     pub fn describe(&self, name: &str) -> String {
         let holder = if self.holder.is_empty() {
             "has no owner".to_owned()

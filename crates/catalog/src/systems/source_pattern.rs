@@ -42,15 +42,15 @@ impl Language {
     }
 }
 
-/// The way in which a holder can lose its lock.
+/// The way in which an owner can lose its lock.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize, schemars::JsonSchema,
 )]
 #[serde(rename_all(serialize = "camelCase"))]
 pub enum Risk {
-    /// The lock expires while its holder may still write.
+    /// The lock expires while its owner may still write.
     Expires,
-    /// The holder renews the lock, and loses it during a pause.
+    /// The owner renews the lock, and loses it during a pause.
     Renewed,
     /// The input does not show how the lock ends.
     Unknown,
@@ -138,7 +138,7 @@ pub struct SourcePattern {
     /// The store of the lock.
     pub lock: String,
     pub token: Option<TokenKind>,
-    /// The way in which a holder can lose the lock. Defaults to the usual one for the store.
+    /// The way in which an owner can lose the lock. Defaults to the usual one for the store.
     pub risk: Option<Risk>,
     /// Whether the pattern relies on naming conventions. Other patterns take precedence.
     #[serde(default)]

@@ -265,7 +265,7 @@ pub struct ObservedWriter {
 
 /// Writes of former owners, or without a claim, that a boundary refused.
 ///
-/// The operator reads the guard's counter at each examination, which in a SQL database follows a refusal. The
+/// The operator reads the guard's counter at each proof, which in a SQL database follows a refusal. The
 /// latest writes are missing until then, and those from shortly before the fence moved are attributed to the
 /// next epoch. An operator restart loses no counts; reinstalling the guard, a failover, or a Redis server that
 /// loses its log may. PostgreSQL's counter may be up to 32 ahead after a crash.
@@ -350,7 +350,7 @@ pub enum ProbeOutcome {
     NotApplicable,
 }
 
-/// The result of a drill, an on-demand examination of the boundary. A drill writes to a canary that is
+/// The result of a drill, an on-demand proof of the boundary. A drill writes to a canary that is
 /// guarded in the same way, never to the guarded targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -358,7 +358,7 @@ pub struct Drill {
     /// The value of the annotation `fencedlock.dev/drill` that requested the drill.
     #[schemars(length(min = 1, max = 64))]
     pub request: String,
-    /// The generation of the spec that was examined.
+    /// The generation of the spec that was tested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
     /// The drill's start time.

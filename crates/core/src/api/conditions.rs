@@ -22,7 +22,7 @@ pub mod lock {
     pub const BOUNDARY_ENFORCED: &str = "BoundaryEnforced";
     /// Former owners are refused in ordinary operation, whatever risks are accepted.
     pub const FENCED: &str = "Fenced";
-    /// The current holder's grant is active.
+    /// The current owner's grant is active.
     pub const EPOCH_ACTIVE: &str = "EpochActive";
     /// The lock's epoch was not found to be behind a fence or the operator's in-memory state.
     pub const EPOCH_MONOTONIC: &str = "EpochMonotonic";
@@ -32,7 +32,7 @@ pub mod lock {
     pub const REACHABLE: &str = super::boundary::REACHABLE;
     /// Set only when false: the operator cannot terminate a stalled owner at one of the lock's boundaries.
     pub const CAN_TERMINATE_OWNER: &str = super::boundary::CAN_TERMINATE_OWNER;
-    /// The holder renews its Lease. Set only while the Lease has a holder.
+    /// The owner renews its Lease. Set only while the Lease has an owner.
     pub const LEASE_RENEWED: &str = "LeaseRenewed";
     /// Only with `rollout: Block`: the finding has held for 60 s.
     pub const STALLED: &str = "Stalled";
@@ -162,7 +162,7 @@ pub mod reason {
         REGISTERED = "Registered";
         /// The grant is active.
         ACTIVE = "Active";
-        /// The Lease has no holder.
+        /// The Lease has no owner.
         RELEASED = "Released";
         /// The Lease does not exist.
         LEASE_MISSING = "LeaseMissing";
@@ -170,7 +170,7 @@ pub mod reason {
         LEASE_UNREADABLE = "LeaseUnreadable";
         /// The WriteBoundaries could not be read, although no permission is missing.
         BOUNDARY_UNREADABLE = "BoundaryUnreadable";
-        /// The holder's pod could not be read, although no permission is missing.
+        /// The owner's pod could not be read, although no permission is missing.
         POD_UNREADABLE = "PodUnreadable";
         /// The owner of a lock outside Kubernetes has taken the fence.
         TAKEN_BY_OWNER = "TakenByOwner";
@@ -200,23 +200,23 @@ pub mod reason {
         FORBIDDEN = "Forbidden";
         /// No rollback of the epochs was detected.
         NEVER_WENT_BACK = "NeverWentBack";
-        /// The holder is one pod.
+        /// The owner is one pod.
         ONE_PROCESS = "OneProcess";
         /// The identity names no pod.
         NOT_A_POD = "NotAPod";
-        /// The holder's pod is gone, and its Lease has not expired or has not been taken over.
+        /// The owner's pod is gone, and its Lease has not expired or has not been taken over.
         HOLDER_GONE = "HolderGone";
-        /// The holder's pod was not known when its epoch was granted.
+        /// The owner's pod was not known when its epoch was granted.
         POD_NOT_RECORDED = "PodNotRecorded";
         /// The identity is declared opaque.
         OPAQUE = "Opaque";
         /// A container of the pod was started after the lock was acquired.
         CONTAINER_RESTARTED = "ContainerRestarted";
-        /// The holder's pod mounts no token that is bound to it.
+        /// The owner's pod mounts no token that is bound to it.
         TOKEN_NOT_BOUND = "TokenNotBound";
-        /// A boundary recognises owners by their pods, and the holder's is not known.
+        /// A boundary recognises owners by their pods, and the owner's is not known.
         HOLDER_POD_UNKNOWN = "HolderPodUnknown";
-        /// The holder may be a process that had an epoch before, with another owner in between.
+        /// The owner may be a process that had an epoch before, with another owner in between.
         PROCESS_REUSED = "ProcessReused";
         /// The risk acceptance ends soon.
         RISK_ACCEPTANCE_EXPIRES_SOON = "RiskAcceptanceExpiresSoon";
@@ -234,7 +234,7 @@ pub mod reason {
         REVOKED = "Revoked";
         /// The client's renewals rewrite the Lease fields that distinguish terms.
         COUNTER_UNRELIABLE = "CounterUnreliable";
-        /// There is no holder.
+        /// There is no owner.
         NOBODY = "Nobody";
         /// The findings are too recent for `rollout: Block` to fail the rollout.
         WAITING = "Waiting";
@@ -270,9 +270,9 @@ pub mod reason {
         STORE_ANSWERS = "StoreAnswers";
         /// The store does not answer the operator.
         STORE_UNREACHABLE = "StoreUnreachable";
-        /// The holder renews its Lease.
+        /// The owner renews its Lease.
         RENEWING = "Renewing";
-        /// The holder has not renewed its Lease within the Lease's duration.
+        /// The owner has not renewed its Lease within the Lease's duration.
         RENEWALS_STOPPED = "RenewalsStopped";
         /// The operator lacks a privilege or a server setting that it needs to terminate a stalled owner.
         TERMINATION_UNAVAILABLE = "TerminationUnavailable";
@@ -306,7 +306,7 @@ pub mod reason {
         PLACEHOLDER_FOUND = "PlaceholderFound";
         /// An entry of the spec matches nothing, so it has no effect.
         NOTHING_MATCHED = "NothingMatched";
-        /// No operator is running, so the status may be out of date, and a new holder of a Lease gets no epoch.
+        /// No operator is running, so the status may be out of date, and a new owner of a Lease gets no epoch.
         OPERATOR_STOPPED = "OperatorStopped";
         /// A status has no room for all problems.
         MORE_PROBLEMS = "MoreProblems";

@@ -57,11 +57,11 @@ pub enum Rollout {
 /// How the holder identity is interpreted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum Identity {
-    /// The holder is a pod's name, or `<pod>_<suffix>` as client-go writes it. It is resolved if exactly one
+    /// The identity is a pod's name, or `<pod>_<suffix>` as client-go writes it. It is resolved if exactly one
     /// pod matches.
     #[default]
     Auto,
-    /// The holder is free text and never resolved to a pod.
+    /// The identity is free text and never resolved to a pod.
     Opaque,
 }
 
@@ -211,12 +211,12 @@ pub struct LeaseCoordinator {
     /// The name of the Lease that the workers hold. It need not exist yet.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// How the Lease's holder identity is read. `Auto`, the default, finds the holder's pod if the identity is
+    /// How the Lease's holder identity is read. `Auto`, the default, finds the owner's pod if the identity is
     /// `<pod>` or `<pod>_<suffix>`. Write `Opaque` if the identity is free text that must not be matched with a
     /// pod.
     #[serde(default)]
     pub identity: Identity,
-    /// The namespace that the holders' pods run in. Defaults to the lock's own.
+    /// The namespace that the owners' pods run in. Defaults to the lock's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub pod_namespace: Option<String>,
@@ -318,7 +318,7 @@ pub struct FencedLockStatus {
     /// The highest epoch (fencing token) ever issued for this lock. Never decreases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<Epoch>,
-    /// The current holder's grant. Absent if the lock is not held or the holder has no epoch.
+    /// The current owner's grant. Absent if the lock is not held or the owner has no epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant: Option<Grant>,
     /// The last revocation, until another term begins.
@@ -362,24 +362,24 @@ impl FencedLockStatus {
     }
 }
 
-/// Whether a lock's holder may work.
+/// Whether a lock's owner may work.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 pub enum OwnerGrant {
-    /// The holder may work: every enforcing boundary is at its epoch.
+    /// The owner may work: every enforcing boundary is at its epoch.
     Active,
-    /// The holder is waiting for its epoch, as every new owner does briefly.
+    /// The owner is waiting for its epoch, as every new owner does briefly.
     Pending,
-    /// The holder cannot work until a problem is fixed.
+    /// The owner cannot work until a problem is fixed.
     Blocked,
-    /// The holder's term was permanently revoked. Only a new term gets an epoch.
+    /// The owner's term was permanently revoked. Only a new term gets an epoch.
     Revoked,
-    /// The holder is waiting for a former owner's requests in flight to end. This needs no intervention.
+    /// The owner is waiting for a former owner's requests in flight to end. This needs no intervention.
     Draining,
 }
 
-/// A summary of the holder and its grant, for table output.
+/// A summary of the owner and its grant, for table output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OwnerStatus {
@@ -388,13 +388,13 @@ pub struct OwnerStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub holder: Option<String>,
-    /// Whether the holder may work.
+    /// Whether the owner may work.
     pub grant: OwnerGrant,
-    /// The time since which the grant has been active, the lock's holders have been waiting continuously, or
+    /// The time since which the grant has been active, the lock's owners have been waiting continuously, or
     /// the term has been revoked.
     #[schemars(with = "TimeSchema")]
     pub since: Time,
-    /// The write boundary that the holder is waiting for.
+    /// The write boundary that the owner is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub waits_for: Option<String>,

@@ -1,6 +1,6 @@
 //! Lease expiry by the API server's clock.
 //!
-//! `spec.renewTime` comes from the holder's clock, so it proves nothing. The API server records the time of
+//! `spec.renewTime` comes from the owner's clock, so it proves nothing. The API server records the time of
 //! each write in `metadata.managedFields`, and sends its current time in the `Date` header of each response.
 
 use k8s_openapi::{

@@ -238,7 +238,7 @@ pub fn named_lock(object: &serde_json::Value) -> Option<&str> {
         .and_then(serde_json::Value::as_str)
 }
 
-/// The WriteBoundary annotation that requests a drill: an examination that starts after the value was
+/// The WriteBoundary annotation that requests a drill: a proof that starts after the value was
 /// written. Set by `fencedlock drill`.
 pub const DRILL_ANNOTATION: &str = "fencedlock.dev/drill";
 

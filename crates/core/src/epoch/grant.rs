@@ -1,4 +1,4 @@
-//! Decides the current holder's epoch and whether it may be used (docs/development/design.md, Epochs and Grants).
+//! Decides the current owner's epoch and whether it may be used (docs/development/design.md, Epochs and Grants).
 //!
 //! Start with [`decide`], which computes the next epoch and grant from the lock's status and the Lease. The
 //! caller records the result by compare-and-swap, activates the boundaries, and calls [`Grant::activated`].
@@ -47,7 +47,7 @@ pub struct GrantInput<'a> {
     pub lease: &'a LeaseRead,
     /// The name of an older lock on the same Lease, if there is one. Only the oldest lock is granted epochs.
     pub shared_with: Option<&'a str>,
-    /// The uid of the holder's pod, if exactly one pod matches.
+    /// The uid of the owner's pod, if exactly one pod matches.
     pub pod_uid: Option<&'a str>,
     /// `spec.epochFloor`.
     pub floor: EpochFloor,
@@ -68,13 +68,13 @@ impl<'a> GrantInput<'a> {
     }
 }
 
-/// The reason why the current holder has or lacks a grant. The operator reports it in the condition
+/// The reason why the current owner has or lacks a grant. The operator reports it in the condition
 /// `EpochActive`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum GrantOutcome {
-    /// The current holder has a grant, which may be pending or active.
+    /// The current owner has a grant, which may be pending or active.
     Granted,
-    /// The Lease has no holder.
+    /// The Lease has no owner.
     Released,
     /// The Lease does not exist.
     LeaseMissing,
@@ -88,7 +88,7 @@ pub enum GrantOutcome {
     LeaseShared(String),
     /// The holder identity is too long or contains control characters.
     HolderUnusable(HolderError),
-    /// The holder's term was revoked: only a new one gets a grant.
+    /// The owner's term was revoked: only a new one gets a grant.
     Revoked,
     /// A boundary's fence could not be read.
     FenceUnreadable {
@@ -116,7 +116,7 @@ pub struct GrantDecision {
     pub reserve: Option<Reservation>,
     /// The rule by which a new term began, when an epoch was minted.
     pub began: Option<TermRule>,
-    /// The reason why the holder has or lacks a grant.
+    /// The reason why the owner has or lacks a grant.
     pub standing: GrantOutcome,
     /// Whether a rollback was detected: the Lease is older than its record, or a fence or the in-memory epoch
     /// is ahead of the status.
@@ -178,7 +178,7 @@ impl GrantDecisionExt for GrantDecision {
 /// Computes the next epoch and grant. `now` is used only to timestamp a new grant.
 ///
 /// A term keeps its recorded epoch across retries and restarts, and a new term gets a new one. A Lease
-/// without a holder gets none, and the last epoch remains as the floor. An unreadable Lease leaves epoch and
+/// without an owner gets none, and the last epoch remains as the floor. An unreadable Lease leaves epoch and
 /// grant unchanged. A revoked term's grant is replaced by an epoch without a holder, and the term never gets
 /// another grant.
 ///
@@ -232,7 +232,7 @@ pub fn decide(input: &GrantInput<'_>, now: &Time) -> GrantDecision {
     }
 }
 
-/// The recorded term that the current holder and Lease are compared with.
+/// The recorded term that the current owner and Lease are compared with.
 fn recorded_term<'a>(input: &GrantInput<'a>) -> Option<TermRecord<'a>> {
     input.recorded().and_then(OwnerRecord::record)
 }
@@ -312,7 +312,7 @@ fn repeated_revocation(
     }
 
     let ended = if revoked.ended {
-        // Any current holder is in a new term.
+        // Any current owner is in a new term.
         let is_held =
             matches!(input.lease, LeaseRead::Found(lease) if matches!(lease.holder, Ok(Some(_))));
         (!is_held).then_some(true)?

@@ -17,7 +17,7 @@ pub struct Holder(String);
 /// The reason why an identity cannot be used in a claim.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Error)]
 pub enum HolderError {
-    /// The identity is empty, which means that there is no holder.
+    /// The identity is empty, which means that there is no owner.
     #[error("the holder identity is empty")]
     Empty,
     /// Too long to be carried in a claim.
@@ -102,7 +102,7 @@ fn is_lower_hex(text: &str) -> bool {
 
 /// Methods of [`Holder`] that are not part of its released API.
 pub trait HolderExt {
-    /// Finds the holder among the pods of one ServiceAccount: the longest name that equals the identity, or
+    /// Finds the owner among the pods of one ServiceAccount: the longest name that equals the identity, or
     /// precedes a `_` or `-` in it, as in cert-manager's `<pod>-external-cert-manager-controller`.
     fn resolve_pod<T>(
         &self,

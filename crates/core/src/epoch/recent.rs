@@ -95,7 +95,7 @@ impl RecentOwnerExt for RecentOwner {
     }
 }
 
-/// Evidence that a grant's holder may be a process that had an epoch before, with another owner in between.
+/// Evidence that a grant's owner may be a process that had an epoch before, with another owner in between.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessReuse {
     /// The epoch that the process may have had. `None` if the pod predates all tracked entries.
@@ -117,7 +117,7 @@ pub fn term_end(
     last_renewal: Option<Timestamp>,
     now: &Time,
 ) -> Time {
-    // After a revocation or a rollback, the same holder may still be renewing.
+    // After a revocation or a rollback, the same owner may still be renewing.
     let Some(lease) = lease.filter(|lease| !last.is_of(lease)) else {
         return now.clone();
     };
@@ -137,7 +137,7 @@ fn latest_takeover_time(
 ) -> Option<Timestamp> {
     let acquired = lease.acquire_time.filter(|_| lease.holder != Ok(None))?;
 
-    // Some clients keep the previous holder's `acquireTime` when they take over.
+    // Some clients keep the previous owner's `acquireTime` when they take over.
     let is_own = last
         .term
         .acquire_time
@@ -207,8 +207,8 @@ pub fn prune_restarted(
         .collect()
 }
 
-/// Checks whether a grant's holder may be a process that had an epoch before, with another owner in between.
-/// `pod` is the holder's pod, if readable. `containers` names those that can hold the lock; empty means all.
+/// Checks whether a grant's owner may be a process that had an epoch before, with another owner in between.
+/// `pod` is the owner's pod, if readable. `containers` names those that can hold the lock; empty means all.
 pub fn detect_reuse(
     recent: &[RecentOwner],
     grant: &Grant,
@@ -249,7 +249,7 @@ pub fn detect_reuse(
         })
 }
 
-/// The latest time at which the holder's process may have started, if its pod has had an earlier term. A former
+/// The latest time at which the owner's process may have started, if its pod has had an earlier term. A former
 /// process of that pod may have sent requests until then.
 pub fn last_restart(
     recent: &[RecentOwner],

@@ -17,9 +17,9 @@ use crate::{epoch::term::TermRecordExt, util::schemas::TimeSchema};
 /// A grant, or the revocation that took its place. A status never has both (docs/development/design.md, Recovery).
 #[derive(Clone, Copy, Debug)]
 pub enum OwnerRecord<'a> {
-    /// The holder has an epoch.
+    /// The owner has an epoch.
     Granted(&'a Grant),
-    /// The holder's term was revoked, and the epoch has no holder.
+    /// The owner's term was revoked, and the epoch has no holder.
     Revoked(&'a RevocationStatus),
 }
 
@@ -82,11 +82,11 @@ impl<'a> OwnerRecord<'a> {
 pub enum GrantState {
     /// The epoch is consumed, but some boundary may still admit the previous owner.
     Pending,
-    /// Every boundary that must enforce the lock accepts this epoch and no other: the holder may work.
+    /// Every boundary that must enforce the lock accepts this epoch and no other: the owner may work.
     Active,
 }
 
-/// An epoch for one holder in one term.
+/// An epoch for one owner in one term.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Grant {

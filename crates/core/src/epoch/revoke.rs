@@ -19,7 +19,7 @@ pub use super::recorded::RevocationStatus;
 pub struct Revocation {
     /// The term to fence, copied from `status.grant.term`. It never gets another grant.
     pub term: Term,
-    /// The identity of the term's holder, copied from `status.grant.holder`.
+    /// The identity of the term's owner, copied from `status.grant.holder`.
     #[schemars(length(min = 1, max = 512))]
     pub holder: String,
     /// Why the term is revoked, as free text for the status and the Event.

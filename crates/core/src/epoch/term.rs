@@ -1,4 +1,4 @@
-//! Detects terms, periods of uninterrupted ownership by one holder, from the fields of a Lease
+//! Detects terms, uninterrupted periods with one owner, from the fields of a Lease
 //! (docs/development/design.md, Terms).
 //!
 //! Start with [`step`]. This module must not compute expiry: Lease times are compared for equality, never
@@ -14,7 +14,7 @@ use super::holder::{Holder, HolderError};
 use crate::util::schemas::TimeSchema;
 
 /// After this many consecutive terms that differ only in `leaseTransitions` and `acquireTime`, the client is
-/// assumed to rewrite both at each renewal, and they begin no more terms for this holder (docs/development/design.md,
+/// assumed to rewrite both at each renewal, and they begin no more terms for this owner (docs/development/design.md,
 /// Terms).
 pub const MAX_SAME_HOLDER_STEPS: u8 = 3;
 
@@ -36,7 +36,7 @@ pub struct Term {
     #[serde(default, skip_serializing_if = "Option::is_none", with = "micro_time")]
     #[schemars(with = "Option<TimeSchema>")]
     pub acquire_time: Option<Timestamp>,
-    /// The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+    /// The UID of the owner's pod, if exactly one pod matches the identity. Compared only if present. None by
     /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
@@ -107,7 +107,7 @@ impl From<Lease> for LeaseView {
 }
 
 impl LeaseView {
-    /// The term that this Lease shows, for a holder whose pod has the given uid.
+    /// The term that this Lease shows, for an owner whose pod has the given uid.
     pub fn term(&self, pod_uid: Option<&str>) -> Term {
         Term {
             lease_uid: self.uid.clone(),
@@ -140,7 +140,7 @@ impl LeaseViewExt for LeaseView {
     }
 }
 
-/// The last recorded holder and term of a lock.
+/// The last recorded owner and term of a lock.
 #[derive(Clone, Copy, Debug)]
 pub struct TermRecord<'a> {
     /// The recorded holder.
@@ -189,7 +189,7 @@ impl TermRecordExt for TermRecord<'_> {
 /// The rule (docs/development/design.md, Terms) by which a new term began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TermRule {
-    /// No holder was recorded: the first acquisition, or one after a release (rule 3).
+    /// No owner was recorded: the first acquisition, or one after a release (rule 3).
     Acquired,
     /// The Lease was deleted and recreated (rule 1).
     LeaseRecreated,
@@ -212,8 +212,8 @@ pub enum TermChange {
     Begins(TermRule),
 }
 
-/// Compares the current holder and Lease with the last record (docs/development/design.md, Terms). `record` is `None` if
-/// the lock had no holder. Identities are compared byte for byte, without prefix rules or case folding.
+/// Compares the current owner and Lease with the last record (docs/development/design.md, Terms). `record` is `None` if
+/// the lock had no owner. Identities are compared byte for byte, without prefix rules or case folding.
 pub fn step(
     record: Option<TermRecord<'_>>,
     holder: &Holder,

@@ -1,4 +1,4 @@
-//! The steps of a lock's drill: examine the boundaries, run real workers if asked, and build the report.
+//! The steps of a lock's drill: test the boundaries, run real workers if asked, and build the report.
 
 use std::io;
 

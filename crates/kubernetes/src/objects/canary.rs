@@ -191,7 +191,7 @@ impl ObjectCanary {
         }
     }
 
-    /// Stamps the canary for a holder. Annotation claims need the proof's epoch; with pod identity, any
+    /// Stamps the canary for an owner. Annotation claims need the proof's epoch; with pod identity, any
     /// higher epoch works.
     async fn stamp(&mut self, holder: &str, uid: &str) -> Result<(), StoreError> {
         self.epoch = match self.spec.claim {

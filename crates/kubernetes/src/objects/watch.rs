@@ -208,7 +208,7 @@ struct RecordLabel {
 
 impl RecordLabel {
     /// Applies a watch event. Every list but the first counts as a change, because it replaces lost events:
-    /// the label may have been set, examined and removed in between.
+    /// the label may have been set, tested and removed in between.
     fn may_have_changed(&mut self, event: &Event<PartialObjectMeta<Namespace>>) -> bool {
         let value = match event {
             Event::Init => return false,

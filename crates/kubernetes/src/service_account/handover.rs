@@ -293,7 +293,7 @@ impl AccountGuard {
         fence: &AccountFence,
         drain: &Drain,
     ) -> Result<bool, StoreError> {
-        // A drain records one holder. It has more pods only with `refuse: FormerOwners`, where no writer waits.
+        // A drain records one owner. It has more pods only with `refuse: FormerOwners`, where no writer waits.
         let only_pod = drain.pods.first().filter(|_| drain.pods.len() == 1);
         let (InFlight::Drain, Some(uid), Some(holder)) =
             (self.spec.in_flight, only_pod, fence.activated().holder)

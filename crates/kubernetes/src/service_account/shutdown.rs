@@ -122,7 +122,7 @@ pub(super) fn lease_write(
 ) -> Option<(Holder, Timestamp)> {
     let author = match lease.holder.clone().ok()? {
         Some(holder) => holder,
-        // If the watch has missed a term, another holder has released the Lease.
+        // If the watch has missed a term, another owner has released the Lease.
         None => previous
             .filter(|previous| {
                 previous.uid == lease.uid && previous.transitions == lease.transitions

@@ -154,7 +154,7 @@ impl World {
         .await;
     }
 
-    /// Assigns a Lease to a new holder.
+    /// Assigns a Lease to a new owner.
     pub async fn take_over(&self, n: usize, holder: &str, transitions: i32) {
         let mut lease = self.leases(n).get(&name(n)).await.unwrap();
         lease.spec = Some(lease_spec(holder, transitions));

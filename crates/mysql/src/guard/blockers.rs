@@ -109,7 +109,7 @@ pub(crate) async fn attempt(session: &mut Session, statement: &str) -> Result<bo
 }
 
 /// Terminates the transactions for which a take of a key has waited longer than `patience`. The take cannot
-/// do that itself: MariaDB lists the holder of a lock only while another session waits for it.
+/// do that itself: MariaDB lists the session that holds a lock only while another session waits for it.
 pub(crate) async fn unblock_takes(context: &Context, session: &mut Session) -> Result<()> {
     let condition = format!(
         "w.is_take and r.trx_wait_started <= now() - interval {} second and exists (select 1 from \

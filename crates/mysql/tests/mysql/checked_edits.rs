@@ -33,7 +33,7 @@ fn keyed(server: &Server, declared: &Value) -> MySql {
     server.backend(declared).with_database_epochs(Some(true))
 }
 
-/// Examines a guard while `work` is repeated.
+/// Tests a guard while `work` is repeated.
 async fn examine_during(backend: &MySql, mut work: impl AsyncFnMut()) -> Examination {
     let is_done = Cell::new(false);
     let examine = async {

@@ -36,7 +36,7 @@ fn fleet(server: &Server, count: usize) -> Vec<MySql> {
     fleet_at(server, &server.url("fencedlock"), count)
 }
 
-/// Takes every place of the urgent examinations and one more, until the result is dropped.
+/// Takes every place of the urgent proofs and one more, until the result is dropped.
 async fn congest<'a>(
     backend: &'a MySql,
     request: &'a ExamineRequest,

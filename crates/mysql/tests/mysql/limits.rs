@@ -12,7 +12,7 @@ use tokio::sync::mpsc::unbounded_channel;
 async fn an_activation_does_not_wait_for_queued_examinations() {
     let server = Server::new();
     let (backend, request) = (server.enforcing(), ExamineRequest::default());
-    // These examinations never start, so those that get a turn keep it.
+    // These proofs never start, so those that get a turn keep it.
     let urgencies = [Urgency::Routine, Urgency::Urgent].repeat(30);
     let queued = join_all(
         urgencies

@@ -1,4 +1,4 @@
-//! The operator's own privileges, also on managed services, and changes of privileges between examinations.
+//! The operator's own privileges, also on managed services, and changes of privileges between proofs.
 
 use std::sync::Arc;
 
@@ -189,7 +189,7 @@ async fn the_poll_reports_changed_privileges_and_an_outage() {
     for change in changes {
         let (events, mut received) = unbounded_channel();
         let polls = events.clone();
-        // The first check starts when the future is polled, and compares with the examination before it.
+        // The first poll starts when the future is polled, and compares with the proof before it.
         let follow = backend.follow(
             Arc::new(move |_| _ = events.send("change")),
             Arc::new(move |result| {

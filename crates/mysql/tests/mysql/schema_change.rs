@@ -72,7 +72,7 @@ async fn the_guard_moves_to_the_new_table_while_the_application_writes() {
                 paused.exists() || tool.is_finished()
             })
             .await;
-            // An examination while the new table exists.
+            // A proof while the new table exists.
             let report =
                 eventually("an examination", async || backend.report(&known()).await).await;
             assert_eq!(is_proven(&report), mode == "Enforce", "{report:#?}");

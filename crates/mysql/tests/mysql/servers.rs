@@ -148,7 +148,7 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
     );
 }
 
-/// The standbys that an examination reports.
+/// The standbys that a proof reports.
 async fn standbys(backend: &MySql) -> Vec<String> {
     let since = Instant::now();
     examine(backend).await;

@@ -33,7 +33,7 @@ async fn installed(server: &Server, defects: &[(&str, &str)]) -> MySql {
     backend
 }
 
-/// Examines the guard until it is closed, repaired and proven.
+/// Tests the guard until it is closed, repaired and proven.
 async fn restore(backend: &MySql) {
     let moved_by = MovedBy::Owners {
         floor: 0,

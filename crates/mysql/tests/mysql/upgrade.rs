@@ -70,7 +70,7 @@ impl Stored {
         }
     }
 
-    /// Examines the guard while both owners write.
+    /// Tests the guard while both owners write.
     async fn examine_under_writes(&mut self, request: &ExamineRequest) -> Examination {
         let is_done = Cell::new(false);
         let examine = async {

@@ -650,7 +650,7 @@ mod tests {
         }
     }
 
-    /// The next status for a fence at `epoch`, a lock at epoch `lock`, and an examination that read
+    /// The next status for a fence at `epoch`, a lock at epoch `lock`, and a proof that read
     /// `counter`.
     fn counted(
         before: &WriteBoundaryStatus,
@@ -832,7 +832,7 @@ mod tests {
             some,
             "recorded refusals are not counted again"
         );
-        // Another operator process, before and after its first examination.
+        // Another operator process, before and after its first proof.
         assert_eq!(
             count(&counted(&some, "Enforce", 7, 7, None, 3)),
             Some((7, 3))
@@ -902,7 +902,7 @@ mod tests {
         assert_eq!(refused.count, 1);
     }
 
-    /// An activation is reported before any examination. A fence found at another epoch is activated again.
+    /// An activation is reported before any proof. A fence found at another epoch is activated again.
     #[test]
     fn status_shows_the_fence_last_set_or_read() {
         let term = json!({"leaseUid": "u"});

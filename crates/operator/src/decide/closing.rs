@@ -22,7 +22,7 @@ use super::{
     observed::{BoundaryEntry, LockSnapshot, UnreadFence, holder},
 };
 
-/// The fence of an enforcing boundary, if it admits a holder.
+/// The fence of an enforcing boundary, if it admits an owner.
 fn open_fence<'a>(observed: &LockSnapshot, entry: &'a BoundaryEntry) -> Option<&'a Fence> {
     let boundary = activatable(observed, entry).filter(|boundary| !boundary.spec.observes())?;
     boundary
@@ -33,7 +33,7 @@ fn open_fence<'a>(observed: &LockSnapshot, entry: &'a BoundaryEntry) -> Option<&
         .filter(|fence| !fence.holder.is_empty())
 }
 
-/// The open fence of a boundary that cannot admit the grant's holder.
+/// The open fence of a boundary that cannot admit the grant's owner.
 fn blocked_fence<'a>(
     observed: &LockSnapshot,
     entry: &'a BoundaryEntry,
@@ -97,7 +97,7 @@ pub(super) fn needs_epoch(
             .any(|fence| is_former(fence) && Some(fence.epoch) == epochs.epoch)
 }
 
-/// Whether a fence admits a holder at the lock's epoch, although no term had that epoch. The cluster was then
+/// Whether a fence admits an owner at the lock's epoch, although no term had that epoch. The cluster was then
 /// restored, and the epoch was issued again to close other fences while this one could not be read.
 pub(super) fn has_forgotten_owner(status: &FencedLockStatus, fences: &[TrustedFence]) -> bool {
     let is_closing = |epoch: &Epoch| {
@@ -110,7 +110,7 @@ pub(super) fn has_forgotten_owner(status: &FencedLockStatus, fences: &[TrustedFe
     })
 }
 
-/// The epoch without a holder that closes a boundary while it cannot admit the grant's holder.
+/// The epoch without a holder that closes a boundary while it cannot admit the grant's owner.
 fn closing_owner(
     observed: &LockSnapshot,
     status: &FencedLockStatus,
@@ -124,7 +124,7 @@ fn closing_owner(
         .map(Owner::nobody)
 }
 
-/// The boundaries that still admit a former owner, and cannot admit the holder of the grant in `status`.
+/// The boundaries that still admit a former owner, and cannot admit the owner of the grant in `status`.
 pub(super) fn fences_to_close<'a>(
     observed: &'a LockSnapshot,
     status: &'a FencedLockStatus,

@@ -231,14 +231,14 @@ pub struct EventDraft {
     pub began: Option<NewTerm>,
 }
 
-/// A new term and details of its holder.
+/// A new term and details of its owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTerm {
     /// The rule that started the term.
     pub rule: TermRule,
-    /// The workload that owns the holder's pod, if known.
+    /// The workload that controls the owner's pod, if known.
     pub workload: Option<String>,
-    /// `spec.leaseDurationSeconds`, as the holder wrote it.
+    /// `spec.leaseDurationSeconds`, as the owner wrote it.
     pub lasts: Option<i32>,
 }
 

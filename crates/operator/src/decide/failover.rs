@@ -356,7 +356,7 @@ pub(crate) fn apply(
         );
     }
 
-    // Mode Observe promises nothing, and a recovery cannot finish while the store cannot be examined.
+    // Mode Observe promises nothing, and a recovery cannot finish while the store cannot be tested.
     let has_other_cause =
         boundary.spec.observes() || seen.proof.is_none() && findings.unproven().is_some();
     let Some(RequiredRecovery { cause, .. }) = known.recovery.as_ref().filter(|_| !has_other_cause)

@@ -90,7 +90,7 @@ fn current_term(
                 .map(|holder| holder_column(holder.as_str())),
             recorded.is_active(),
         ),
-        // After a fence rollback, the lock's epoch does not belong to the holder that the fence admits.
+        // After a fence rollback, the lock's epoch does not belong to the owner that the fence admits.
         (None, Some(taken)) if taken.went_back.is_none() => {
             let owner = taken.owned.status.as_ref();
             (
@@ -263,7 +263,7 @@ mod tests {
                 (2, Some("y"), 20, Some(30), Some(40), None)
             ]
         );
-        // A holder whose grant never became active.
+        // An owner whose grant never became active.
         let passed = after([held(1, "x", "Pending", 0), held(2, "y", "Active", 10)]);
         assert_eq!(rows(&passed)[1], (1, Some("x"), 0, None, Some(10), None));
     }

@@ -29,7 +29,7 @@ use crate::{
     },
 };
 
-/// Reads the pod of the Lease's holder, and subscribes the lock to its changes. `account` is the ServiceAccount that one
+/// Reads the pod of the Lease's owner, and subscribes the lock to its changes. `account` is the ServiceAccount that one
 /// of the lock's boundaries fences.
 pub(super) async fn read_pod(
     shard: &Shard,
@@ -140,7 +140,7 @@ async fn get_pod(
     })
 }
 
-/// Finds the name of the holder's pod among the pods of a ServiceAccount.
+/// Finds the name of the owner's pod among the pods of a ServiceAccount.
 async fn resolve_holder(
     shard: &Shard,
     lock: &FencedLock,
@@ -200,7 +200,7 @@ async fn resolve_holder(
 /// The number of recent owners at which pods are listed to prune the deleted ones.
 const PRUNE_THRESHOLD: usize = 8;
 
-/// The uids of the pods in the holders' namespace, used to prune `status.recentOwners`. Lists pods only when
+/// The uids of the pods in the workers' namespace, used to prune `status.recentOwners`. Lists pods only when
 /// a term may end and there are at least `PRUNE_THRESHOLD` entries.
 pub(super) async fn existing_pod_uids(
     shard: &Shard,

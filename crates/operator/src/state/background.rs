@@ -88,7 +88,7 @@ pub(crate) struct JobFailure {
     pub(crate) reason: Option<&'static str>,
     /// The mistake in the store's set-up that caused the failure, if there is one.
     pub(crate) fault: Option<SetupFault>,
-    /// Everything that the backend found wrong with its store after an examination failed.
+    /// Everything that the backend found wrong with its store after a proof attempt failed.
     pub(crate) diagnosis: Vec<Problem>,
 }
 

@@ -1,5 +1,5 @@
 //! Receives change notifications from backends, in one task for each boundary's current generation. A
-//! notification only brings an examination or activation forward. The same task shows whether the store answers.
+//! notification only brings a proof attempt or activation forward. The same task shows whether the store answers.
 
 use std::{
     collections::HashMap,
@@ -93,7 +93,7 @@ fn poll_callback(
         drop(state);
 
         if has_changed && was_down {
-            // The proof may have expired meanwhile, and a failed examination may be waiting for its backoff.
+            // The proof may have expired meanwhile, and a failed proof attempt may be waiting for its backoff.
             on_change(Change::Guard);
         } else if has_changed {
             wake();

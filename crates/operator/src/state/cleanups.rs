@@ -28,7 +28,7 @@ pub(crate) type Gate = Arc<RwLock<()>>;
 #[derive(Default)]
 pub(crate) struct Cleanups {
     tasks: Mutex<JoinSet<()>>,
-    /// Not a [`WeakMap`], which scans all entries at each insertion: every examination asks for a gate.
+    /// Not a [`WeakMap`], which scans all entries at each insertion: every proof asks for a gate.
     gates: Mutex<HashMap<ObjectKey, Weak<RwLock<()>>>>,
     queues: WeakMap<String, Semaphore>,
     /// Cancelled once the shards have stopped.

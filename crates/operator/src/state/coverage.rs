@@ -29,7 +29,7 @@ use crate::{
     queue::Queue,
 };
 
-/// How often permissions are read between examinations while targets are uncovered, so that a fix shows soon.
+/// How often permissions are read between proofs while targets are uncovered, so that a fix shows soon.
 const RECHECK: Duration = Duration::from_mins(1);
 /// The number of concurrent reads. Every boundary is checked at start-up, and Redis and the API server have no
 /// scheduler.
@@ -415,7 +415,7 @@ impl CoverageChecks {
 
     /// Adds the result of the check to a boundary's evidence.
     pub(crate) fn apply(&self, boundary: &WriteBoundary, seen: &mut BoundaryEvidence) {
-        // The record is created before the first examination is collected. Until then, all evidence comes
+        // The record is created before the first proof is collected. Until then, all evidence comes
         // from the status.
         self.records.current(boundary, |record| {
             record.apply(boundary, seen, Instant::now());
@@ -423,7 +423,7 @@ impl CoverageChecks {
         });
     }
 
-    /// Drops the state of a boundary that was deleted or is no longer examined.
+    /// Drops the state of a boundary that was deleted or is no longer tested.
     pub(crate) fn forget(&self, key: &ObjectKey) {
         self.records.forget(key);
         self.guards.remove(key);

@@ -15,7 +15,7 @@ use crate::objects::{
     key::{ObjectKey, key_of},
 };
 
-/// How long an opened guard is remembered. Other boundaries list it until their next examination.
+/// How long an opened guard is remembered. Other boundaries list it until their next proof.
 const OPENED_RETENTION: Duration = Duration::from_hours(24);
 
 /// Identifies an entry.

@@ -1,4 +1,4 @@
-//! A background job that is repeated for each boundary, and the state that its results build up. Examinations,
+//! A background job that is repeated for each boundary, and the state that its results build up. Proofs,
 //! coverage checks and ledger reads each use one.
 
 use std::collections::HashMap;

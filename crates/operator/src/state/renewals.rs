@@ -1,4 +1,4 @@
-//! Remembers when the previous holder of each followed Lease last renewed it. Only an unbroken watch shows
+//! Remembers when the previous owner of each followed Lease last renewed it. Only an unbroken watch shows
 //! that a renewal was the last one, so a relist discards everything.
 
 use std::collections::HashMap;
@@ -9,14 +9,14 @@ use parking_lot::Mutex;
 
 use crate::objects::{fingerprint::fingerprint, key::ObjectKey};
 
-/// The fingerprint of a Lease's uid and holder, and the holder's latest `renewTime`.
+/// The fingerprint of a Lease's uid and holder, and the owner's latest `renewTime`.
 type Renewal = (u64, Option<Timestamp>);
 
 struct Seen {
     /// The fingerprint of the Lease's latest term.
     term: u64,
     current: Option<Renewal>,
-    /// Boxed, because most Leases have had only one holder since the watch began.
+    /// Boxed, because most Leases have had only one owner since the watch began.
     previous: Option<Box<Renewal>>,
 }
 
@@ -69,7 +69,7 @@ impl Renewals {
         self.0.lock().clear();
     }
 
-    /// The last renewal by the grant's holder, if the watch saw every change from there up to `lease`.
+    /// The last renewal by the grant's owner, if the watch saw every change from there up to `lease`.
     pub(crate) fn last_of(
         &self,
         key: &ObjectKey,

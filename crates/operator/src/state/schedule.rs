@@ -1,4 +1,4 @@
-//! Spreads examinations over their interval. Boundaries that were created together would otherwise stay together.
+//! Spreads proofs over their interval. Boundaries that were created together would otherwise stay together.
 //!
 //! Each boundary has one of a few slots. Those of one namespace and slot are due at the same moment, so that a backend
 //! can share connections and reads among them.
@@ -12,7 +12,7 @@ use crate::objects::{fingerprint::fingerprint, key::ObjectKey};
 
 const SLOTS: u32 = 6;
 
-/// The interval between examinations of a boundary.
+/// The interval between proofs of a boundary.
 pub(super) fn interval(spec: &WriteBoundarySpec) -> Duration {
     spec.proof
         .as_ref()

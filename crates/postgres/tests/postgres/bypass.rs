@@ -36,7 +36,7 @@ fn bypass_messages(examined: &Examination) -> Vec<String> {
         .collect()
 }
 
-/// A removed or altered guard is reported by one examination and repaired by the next.
+/// A removed or altered guard is reported by one proof and repaired by the next.
 #[tokio::test]
 async fn an_altered_guard_is_reported_and_then_repaired() {
     for (sql, expected) in [
@@ -372,7 +372,7 @@ async fn bypasses_of_other_roles_are_reported_unless_exempt() {
         .unwrap();
 }
 
-/// A new partition is a bypass only for roles that may write to it directly, until the next examination
+/// A new partition is a bypass only for roles that may write to it directly, until the next proof
 /// guards it.
 #[tokio::test]
 async fn a_partition_that_came_later_is_guarded() {
@@ -556,7 +556,7 @@ async fn an_undeclared_parent_table_is_a_bypass() {
     );
 }
 
-/// A bypass is reported even if an error stops the rest of the examination.
+/// A bypass is reported even if an error stops the rest of the proof.
 #[tokio::test]
 async fn a_finding_is_not_lost_in_an_error() {
     let db = Db::new().await;
@@ -814,7 +814,7 @@ async fn a_missing_privilege_is_reported_before_any_bypass() {
 mod extended {
     use super::*;
 
-    /// An examination of 1,000 login roles and 100 `SECURITY DEFINER` functions finishes within its timeout, even if the
+    /// A proof of 1,000 login roles and 100 `SECURITY DEFINER` functions finishes within its timeout, even if the
     /// planner expects too many memberships to hash them.
     #[tokio::test]
     async fn many_roles_and_functions_are_examined_in_time() {

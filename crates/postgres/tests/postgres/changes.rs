@@ -1,4 +1,4 @@
-//! Changes of the database after a proof: activations repair them, examinations void the proof, and the
+//! Changes of the database after a proof: activations repair them, proof attempts void the proof, and the
 //! catalogue check reports them.
 
 use std::sync::Arc;
@@ -37,7 +37,7 @@ async fn assert_voids(boundary: &dyn Backend, cause: &str) {
 async fn a_trigger_that_is_disabled_during_an_examination_is_an_altered_guard() {
     let db = Db::new().await;
     let boundary = db.fenced(1, "a").await;
-    // The examination reads the trigger as enabled, and its first probe waits for this transaction.
+    // The proof reads the trigger as enabled, and its first probe waits for this transaction.
     db.admin
         .batch_execute(&format!("begin; {DISABLE}"))
         .await
@@ -294,7 +294,7 @@ async fn the_catalogue_check_reports_changes_also_from_before_its_start() {
     .await;
 }
 
-/// Both checks find the table missing, and only the examination between them sees it.
+/// Both polls find the table missing, and only the proof between them sees it.
 #[tokio::test]
 async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check() {
     let db = Db::new().await;

@@ -236,7 +236,7 @@ async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
     }
 }
 
-/// Otherwise its stored proof would count until the next scheduled examination.
+/// Otherwise its stored proof would count until the next scheduled proof attempt.
 #[tokio::test]
 async fn the_first_poll_of_an_earlier_guard_requests_an_examination() {
     for stored in before_812825b() {

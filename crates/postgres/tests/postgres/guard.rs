@@ -594,7 +594,7 @@ async fn observing_counts_and_enforcing_leaves_no_window() {
     assert_eq!(proven.fence.unwrap().epoch.get(), 8, "the fence stays");
 }
 
-/// If a takeover comes before a newly declared table is examined, the activation guards that table.
+/// If a takeover comes before a newly declared table is tested, the activation guards that table.
 #[tokio::test]
 async fn a_table_that_was_added_is_guarded_before_the_next_owner_starts() {
     let db = Db::new().await;

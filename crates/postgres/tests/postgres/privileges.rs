@@ -1,4 +1,4 @@
-//! A change of anything that the audit reads causes an examination of the boundaries that it concerns, and of no others.
+//! A change of anything that the audit reads causes a proof of the boundaries that it concerns, and of no others.
 
 use std::{sync::Arc, time::Duration};
 
@@ -186,7 +186,7 @@ const AROUND_A_STATEMENT: &str = "create role visitor login; create view v as ta
     create index by_holder on report (holder); create policy mine on report using (true);
     alter table report add constraint small check (last_fence >= 0)";
 
-/// What the examination of a conditional update reads in addition.
+/// What the proof of a conditional update reads in addition.
 const OF_A_STATEMENT: &[&str] = &[
     // Other ways to write.
     "grant update (is_draft) on report to APP",
@@ -297,7 +297,7 @@ async fn unrelated_grants_and_the_operators_probes_cause_no_examination() {
     assert!(follower.is_quiet());
 }
 
-/// Both checks find the bypass, and only the examination between them does not.
+/// Both polls find the bypass, and only the proof between them does not.
 #[tokio::test]
 async fn a_privilege_that_returns_after_an_examination_is_followed() {
     let world = World::new().await;

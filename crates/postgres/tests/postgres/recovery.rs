@@ -405,7 +405,7 @@ async fn a_lost_fence_refuses_everybody_until_it_is_activated() {
         .unwrap();
     assert_eq!(boundary.observe().await.unwrap().fence, None);
     // An operator that knows the guard was installed reports it as missing, and repairs it in the next
-    // examination.
+    // proof.
     let known = boundary
         .examine_now(&ExamineRequest {
             is_known: true,

@@ -197,7 +197,7 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
     let since = Instant::now();
     replicate("", "async").await;
     follower.expect_change("the asynchronous standby").await;
-    // The poll's own reading counts, in case the standby is gone before the examination starts.
+    // The poll's own reading counts, in case the standby is gone before the proof starts.
     let (_, polled) = boundary.replication_after(since).pop().unwrap();
     assert!(
         polled.replication.is_at_risk && polled.replication.standby_names() == ["walreceiver"],

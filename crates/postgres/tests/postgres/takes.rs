@@ -16,7 +16,7 @@ use fencedlock_test_servers::{
 };
 use tokio_postgres::Client;
 
-/// Examines the boundary as the operator does for a lock outside Kubernetes.
+/// Tests the boundary as the operator does for a lock outside Kubernetes.
 async fn examine_external(boundary: &Postgres, floor: u64) -> Examination {
     boundary
         .examine_now(&ExamineRequest {

@@ -24,7 +24,7 @@ async fn with_exempt_owner() -> (Db, Value) {
     (db, spec)
 }
 
-/// Examines with a new backend, as a restarted operator does.
+/// Tests with a new backend, as a restarted operator does.
 async fn is_limited(db: &Db, spec: &Value) -> bool {
     let examined = examine(&db.declared(spec.clone(), GuardMode::Enforce, 1)).await;
     examined
@@ -33,7 +33,7 @@ async fn is_limited(db: &Db, spec: &Value) -> bool {
         .any(|limit| limit.limit_name().unwrap() == LimitName::WriterNotSeen)
 }
 
-/// A job that connects, writes and disconnects between two examinations.
+/// A job that connects, writes and disconnects between two proofs.
 async fn run_job(db: &Db, role: &str) {
     let write = format!(
         "set fencedlock.claim = '{}'; update t set v = v",

@@ -230,7 +230,7 @@ impl RedisFailure {
     }
 
     /// Whether this is evidence against the last proof. The proven server accepted the operator's login and
-    /// every check, so a refusal is such evidence, unless it only shows a lack of capacity.
+    /// every step, so a refusal is such evidence, unless it only shows a lack of capacity.
     pub fn voids_proof(&self) -> bool {
         self.is_refusal()
             && !matches!(

@@ -171,7 +171,7 @@ async fn the_keys_move_and_no_former_owner_writes() {
     }
 }
 
-/// An examination of a cluster reports the proof, unreachable nodes and configurations that cannot be
+/// A proof attempt on a cluster reports the result, unreachable nodes and configurations that cannot be
 /// guarded.
 #[tokio::test]
 async fn a_cluster_is_examined_as_a_whole() {

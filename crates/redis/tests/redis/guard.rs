@@ -1,4 +1,4 @@
-//! Tests of the guard: admission, examination results and mode Observe.
+//! Tests of the guard: admission, proof results and mode Observe.
 
 use std::process::Command;
 

@@ -214,7 +214,7 @@ fn invalid_proof_stays_invalid_after_a_restart() {
         at("Proven", "AllProbesPassed", 1, NOW + 5),
         BoundaryVerdict::Proven
     );
-    // A target recorded as unfenced stays unfenced until the next examination.
+    // A target recorded as unfenced stays unfenced until the next proof.
     let unfenced = json!({"observedGeneration": 1, "verdict": "Unproven", "reason": "NotActivated",
             "proof": {"provenAt": Timestamp::from_second(NOW).unwrap().to_string(), "server": "s", "guard": "g", "generation": 1}});
     let findings = from_status(&serde_json::from_value(unfenced).unwrap()).0;

@@ -1,4 +1,4 @@
-//! The `EpochActive` condition: whether the current holder may work and, if not, why it waits.
+//! The `EpochActive` condition: whether the current owner may work and, if not, why it waits.
 
 use fencedlock_core::{
     api::conditions::{Truth, reason},
@@ -15,7 +15,7 @@ use super::facts::{ActivationState, OwnerFacts};
 /// Maximum length of a cause quoted in a message, in bytes. Leaves room for the remedy that follows it.
 const MAX_CAUSE: usize = 240;
 
-/// The kind of delay that keeps a holder from working.
+/// The kind of delay that keeps an owner from working.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Delay {
     /// A normal delay that ends without intervention.

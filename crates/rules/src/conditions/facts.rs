@@ -37,16 +37,16 @@ pub enum ActivationState {
     HeldBack(&'static str, String),
 }
 
-/// Inputs for the status of the current holder and its epoch.
+/// Inputs for the status of the current owner and its epoch.
 #[derive(Clone, Copy, Debug)]
 pub struct OwnerFacts<'a> {
     /// The Lease's name, or the external system's.
     pub coordinator: &'a str,
     /// The highest epoch that was minted.
     pub epoch: Option<Epoch>,
-    /// The holder of the Lease, if its identity is valid for a grant.
+    /// The owner of the Lease, if its identity is valid for a grant.
     pub holder: Option<&'a Holder>,
-    /// The reason why the current holder does or does not have a grant.
+    /// The reason why the current owner does or does not have a grant.
     pub standing: &'a GrantOutcome,
     /// The grant.
     pub grant: Option<&'a Grant>,
@@ -77,7 +77,7 @@ pub struct LockFacts<'a> {
     pub boundaries_unread: Option<&'a str>,
     /// The `EpochActive` condition, as computed by [`ownership`](super::ownership).
     pub epoch_active: &'a ConditionDraft,
-    /// Whether the holder is a single run of a single process.
+    /// Whether the owner is a single run of a single process.
     pub owner: &'a OwnerUnique,
     /// The reason and message for `EpochMonotonic=False`, if epochs went backwards.
     pub went_back: Option<(&'static str, &'a str)>,

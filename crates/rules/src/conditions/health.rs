@@ -110,7 +110,7 @@ fn first_fault<'a>(
     Some(ConditionDraft { message, ..first })
 }
 
-/// The recorded `Reachable` condition. Until there is one, an examination shows that the store answers.
+/// The recorded `Reachable` condition. Until there is one, a proof shows that the store answers.
 fn known_reachability(boundary: &WriteBoundary, evidence: &Evidence) -> Option<ConditionDraft> {
     let was_examined = matches!(evidence, Evidence::Seen(findings) if findings.examined);
     recorded(boundary, on_boundary::REACHABLE).or_else(|| {
@@ -137,7 +137,7 @@ fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<ConditionDr
     ))
 }
 
-/// The `LeaseRenewed` condition, if the Lease has a holder. `has_lapsed` means that this process has seen no
+/// The `LeaseRenewed` condition, if the Lease has an owner. `has_lapsed` means that this process has seen no
 /// renewal for longer than the Lease lasts.
 pub fn lease_renewed(
     lease: &LeaseView,

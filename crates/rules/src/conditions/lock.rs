@@ -626,7 +626,7 @@ mod tests {
         }
     }
 
-    /// A pending revocation is reported until a new holder waits for an epoch. Then the cause of that wait is
+    /// A pending revocation is reported until a new owner waits for an epoch. Then the cause of that wait is
     /// reported instead.
     #[test]
     fn pending_revocation_does_not_hide_why_the_next_holder_waits() {

@@ -1,4 +1,4 @@
-//! The owner columns of `kubectl get fencedlocks`: the holder, the state of its grant and the start of that
+//! The owner columns of `kubectl get fencedlocks`: the owner, the state of its grant and the start of that
 //! state.
 
 use fencedlock_core::{
@@ -25,16 +25,16 @@ use super::{
     facts::OwnerFacts,
 };
 
-/// Timeout after which a holder in a normal delay counts as stuck. It exceeds the default time allowed for a
+/// Timeout after which an owner in a normal delay counts as stuck. It exceeds the default time allowed for a
 /// former owner's unfinished work.
 pub(super) const BLOCKED_AFTER: SignedDuration = SignedDuration::from_secs(30);
 
-/// The status of the current holder and its epoch.
+/// The status of the current owner and its epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ownership {
     /// The condition `EpochActive`.
     pub active: ConditionDraft,
-    /// The owner, shortened for table output. `None` if the lock has no holder.
+    /// The owner, shortened for table output. `None` if the lock has no owner.
     pub status: Option<OwnerStatus>,
     /// The verdict's reason and message, if the lock is stuck. The message gives the start time, location,
     /// cause and remedy.
@@ -43,7 +43,7 @@ pub struct Ownership {
     pub until: Option<Timestamp>,
 }
 
-/// Determines from the facts and the previous status whether the current holder may work.
+/// Determines from the facts and the previous status whether the current owner may work.
 pub fn ownership(
     facts: &OwnerFacts<'_>,
     before: &FencedLockStatus,
@@ -106,7 +106,7 @@ pub fn ownership(
 
 /// The revocation, if the status reports it as the owner's state.
 fn reported_revocation<'a>(facts: &OwnerFacts<'a>) -> Option<&'a RevocationStatus> {
-    // If a new holder is waiting for an epoch, report that instead of the pending revocation.
+    // If a new owner is waiting for an epoch, report that instead of the pending revocation.
     let waits = matches!(
         facts.standing,
         GrantOutcome::FenceUnreadable { .. }
@@ -170,7 +170,7 @@ pub fn holder_column(holder: &str) -> String {
     shorten(&printable(holder), MAX_COLUMN)
 }
 
-/// The start of the owner's current state. Successive waiting holders keep the time at which the first one
+/// The start of the owner's current state. Successive waiting owners keep the time at which the first one
 /// began to wait.
 fn since(
     facts: &OwnerFacts<'_>,

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{recorded, typos};
 
-/// A shorter suffix, as in `worker_1`, is part of the holder's name.
+/// A shorter suffix, as in `worker_1`, is part of the owner's name.
 const MIN_RANDOM_SUFFIX: usize = 8;
 
 /// The caution of a change of `spec.lockRef`.
@@ -257,7 +257,7 @@ fn unexplained_verdict(
     (!is_explained && !has(reason)).then(|| of_verdict.clone())
 }
 
-/// The holder's identity, without the random suffix if it has the form `<pod>_<suffix>`.
+/// The owner's identity, without the random suffix if it has the form `<pod>_<suffix>`.
 pub fn holder_name<'a>(lock: &FencedLock, status: &'a FencedLockStatus) -> Option<&'a str> {
     let holder = status.owner.as_ref()?.holder.as_deref()?;
     let names_pods = lock

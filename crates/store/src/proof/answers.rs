@@ -1,4 +1,4 @@
-//! Collects the probe results of one examination.
+//! Collects the probe results of one proof attempt.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Converts an examination into evidence for a verdict. Decides when a proof is complete and when an earlier
+//! Converts a proof attempt into evidence for a verdict. Decides when a proof is complete and when an earlier
 //! one is void.
 
 use std::time::Duration;
@@ -75,11 +75,11 @@ impl Proven {
     }
 }
 
-/// Derives the evidence for a verdict from an examination and the last complete proof (docs/development/design.md,
+/// Derives the evidence for a verdict from a proof attempt and the last complete proof (docs/development/design.md,
 /// Proofs).
 ///
 /// Also returns the proof to keep: none after a failed probe, a bypass or an altered guard; a new one if the
-/// examination was complete and every applicable probe passed; otherwise the previous one.
+/// proof attempt was complete and every applicable probe passed; otherwise the previous one.
 pub fn conclude(
     examination: &Examination,
     previous: Option<&Proven>,

@@ -1,4 +1,4 @@
-//! The result of examining a boundary.
+//! The result of testing a boundary.
 
 use fencedlock_core::api::{KeyFences, ObservedWriter};
 use fencedlock_rules::finding::{Finding, Findings, Obstacle, Reason};
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{error::StoreError, fence::Fence, logins::RefusedLogins, side_effect::SideEffect};
 
-/// What an examination found, and what it read in the store.
+/// What a proof attempt found, and what it read in the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Examination {
     /// Everything that is wrong or worth saying, except the results of the probes.
@@ -45,7 +45,7 @@ pub struct Examination {
     /// In mode Observe, whether the API server warns the pods of the fenced ServiceAccount that mode Enforce
     /// would refuse.
     pub warns: bool,
-    /// Whether the examination is incomplete for a reason that voids the last proof, such as a missing
+    /// Whether the proof attempt is incomplete for a reason that voids the last proof, such as a missing
     /// permission.
     pub voids_proof: bool,
     /// The container images of the fenced ServiceAccount's pods.
@@ -82,7 +82,7 @@ pub struct OtherGuard {
     pub tables: Vec<String>,
 }
 
-/// A failed examination, classified by its effect on the last proof.
+/// A failed proof attempt, classified by its effect on the last proof.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ExamineError {
     /// The failure is no evidence about the guard, such as a timeout. The last proof counts until it expires.
@@ -95,7 +95,7 @@ pub enum ExamineError {
 }
 
 impl ExamineError {
-    /// Classifies a failed check. A refusal, such as a missing permission, shows that the store is no longer in the
+    /// Classifies a failed step. A refusal, such as a missing permission, shows that the store is no longer in the
     /// state that was proven. A timeout or an overloaded server shows nothing.
     pub const fn classify(error: StoreError) -> Self {
         match error {
@@ -119,11 +119,11 @@ impl ExamineError {
     }
 }
 
-/// Selects whether an interrupted examination without findings is still reported. Backends differ, because
+/// Selects whether an interrupted proof attempt without findings is still reported. Backends differ, because
 /// they are interrupted at different stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeepPartial {
-    /// The server, the guard and the fence were read, and are useful without the failed check.
+    /// The server, the guard and the fence were read, and are useful without the failed step.
     Always,
     /// The audit is complete. It is reported if it found a durability risk, or the last proof still counts.
     UnlessVoided,
@@ -135,7 +135,7 @@ pub enum KeepPartial {
 }
 
 impl Examination {
-    /// Creates an examination with no findings.
+    /// Creates a proof attempt with no findings.
     pub fn begun(profile: Profile, server: String, guard: String) -> Self {
         Self {
             findings: Findings::default(),
@@ -165,7 +165,7 @@ impl Examination {
         !self.findings.has(&Reason::GuardAltered) && !self.findings.has(&Reason::TargetShared)
     }
 
-    /// Ends an examination that did not install the declared guard, because of a side effect. Bypasses affect the
+    /// Ends a proof attempt that did not install the declared guard, because of a side effect. Bypasses affect the
     /// verdict only if a guard is installed.
     pub fn withhold(&mut self, effect: &SideEffect, has_guard: bool) {
         if !has_guard {
@@ -185,7 +185,7 @@ impl Examination {
         self.voids_proof = true;
     }
 
-    /// Ends an examination in which a check failed to run. An altered guard, a shared target, a bypass or a failed
+    /// Ends a proof attempt in which a step failed to run. An altered guard, a shared target, a bypass or a failed
     /// probe always counts. The result never renews a proof.
     pub fn interrupted(
         mut self,

@@ -7,7 +7,7 @@ use fencedlock_core::{
     util::text::shorten,
 };
 
-/// One check of a guard's behaviour within a proof.
+/// One test of a guard's behaviour within a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Probe {
     /// A write by the active owner is accepted and read back.

@@ -20,9 +20,9 @@ const EXTENDED_SHARE: usize = 11;
 pub enum Work {
     /// A fence read, an activation that is not known to be slow, the opening of a guard, or a search for blocked takes.
     Takeover,
-    /// An examination that repairs a guard, or without which a verdict stays too good or a revocation has no effect.
+    /// A proof that repairs a guard, or without which a verdict stays too good or a revocation has no effect.
     Repair,
-    /// A round of the checks between examinations.
+    /// A round of the polls between proofs.
     Check,
     /// An activation that waits for a former owner's transaction.
     BlockedTakeover,
@@ -47,7 +47,7 @@ struct Limits {
 }
 
 impl Work {
-    /// The kind of an examination.
+    /// The kind of a proof.
     pub const fn examination(request: &ExamineRequest, urgency: Urgency) -> Self {
         match urgency {
             _ if request.repair => Self::Repair,
@@ -56,7 +56,7 @@ impl Work {
         }
     }
 
-    /// Lower ranks go first. Examinations have the same one, so that constant changes let no proof expire.
+    /// Lower ranks go first. Proof attempts have the same one, so that constant changes let no proof expire.
     pub(super) fn rank(self) -> Self {
         self.min(Self::UrgentExamination)
     }
@@ -141,7 +141,7 @@ fn connections(running: &[Running], filter: impl Fn(&Request) -> bool) -> usize 
         .sum()
 }
 
-/// Whether this is an examination, and none is running.
+/// Whether this is a proof, and none is running.
 pub(super) fn is_only_examination(request: &Request, running: &[Running]) -> bool {
     request.work.is_examination()
         && !running
@@ -188,7 +188,7 @@ pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
         && connections(running, |other| other.work != Work::Takeover) + request.connections
             > BUDGET - TAKEOVER_ROOM;
 
-    // One examination can always run, so that constant takeovers let no proof expire.
+    // One proof attempt can always run, so that constant takeovers let no proof expire.
     let is_only_examination = is_only_examination(request, running);
     let headroom = if is_only_examination {
         0
@@ -199,7 +199,7 @@ pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
     if request.connections + headroom > free || is_in_takeover_room {
         Decision::Reserve
     } else if is_only_examination || request.work == Work::Check {
-        // Checks are short, and must stay on time while a repair waits for several connections.
+        // Polls are short, and must stay on time while a repair waits for several connections.
         Decision::Overtake
     } else {
         Decision::Start

@@ -67,7 +67,7 @@ impl State {
     /// The index of the queue whose first operation may start now.
     fn next_queue(&mut self) -> Option<usize> {
         self.queues.sort_by_key(|(request, _)| request.work.rank());
-        // Many namespaces' checks would otherwise take each free connection before an examination has enough.
+        // Many namespaces' polls would otherwise take each free connection before a proof has enough.
         let must_checks_wait = self
             .running
             .iter()

@@ -18,7 +18,7 @@ use crate::{access::Connector, error::StoreError, recent::RecentReads, weak_map:
 
 /// The timeout of a DNS lookup. After it, the server is known by its host name instead of its IP address.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a read waits for the examinations in the queue.
+/// How long a read waits for the proofs in the queue.
 const BATCH_TIME: Duration = Duration::from_secs(2);
 
 /// A scheduler under one of its server's names. The name is forgotten when no tenant holds it any more.
@@ -46,7 +46,7 @@ pub struct Tenant {
     schedulers: Schedulers,
     location: Mutex<Location>,
     first_address: RecentReads<(), ()>,
-    /// Why the last check could not connect.
+    /// Why the last poll could not connect.
     outage: watch::Sender<Option<StoreError>>,
 }
 
@@ -115,7 +115,7 @@ impl Tenant {
         }
     }
 
-    /// Like [`Self::enter`], but fails once a check finds the server down. Otherwise a long queue would wait for one
+    /// Like [`Self::enter`], but fails once a poll finds the server down. Otherwise a long queue would wait for one
     /// hanging login after another.
     pub async fn enter_unless_down(&self, work: Work) -> Result<Turn, StoreError> {
         let mut checks = self.outage.subscribe();
@@ -148,7 +148,7 @@ impl Tenant {
         }
     }
 
-    /// Records that a check has connected, or its error.
+    /// Records that a poll has connected, or its error.
     pub fn record_check(&self, error: Option<&StoreError>) {
         let outage = error.map(|error| match error {
             StoreError::TimedOut(limit) => StoreError::no_login(*limit),
@@ -158,7 +158,7 @@ impl Tenant {
             .send_replace(outage.filter(StoreError::is_outage));
     }
 
-    /// The outage that the last check has found.
+    /// The outage that the last poll has found.
     pub fn outage(&self) -> Option<StoreError> {
         self.outage.borrow().clone()
     }
@@ -234,7 +234,7 @@ impl Tenant {
         self.scheduler().is_waiting(&self.request(work))
     }
 
-    /// Waits briefly for the namespace's queued examinations. Each is followed by a read of the permissions, and one
+    /// Waits briefly for the namespace's queued proofs. Each is followed by a read of the permissions, and one
     /// read can serve all.
     pub async fn pass_examinations(&self) {
         let requests =

@@ -186,7 +186,7 @@ async fn takeovers_and_repairs_go_first() {
         }
     };
     join(join_all(requests.map(wait)), release).await;
-    // The server's only examination need leave no connection free, unlike the read after it.
+    // The server's only proof need leave no connection free, unlike the read after it.
     assert_eq!(
         *order.borrow(),
         [Takeover, Repair, BlockedTakeover, RoutineExamination, Read]
@@ -378,7 +378,7 @@ fn saturate(running: &mut Vec<Running>, namespace: &str, work: Work, connections
 
 #[test]
 fn the_other_work_of_a_namespace_leaves_room_for_its_takeovers() {
-    // The connections of an examination and of a takeover, on PostgreSQL and on MySQL.
+    // The connections of a proof and of a takeover, on PostgreSQL and on MySQL.
     for (examination, takeover) in [(3, 1), (2, 2)] {
         for (work, least) in [(Takeover, 3), (BlockedTakeover, 2)] {
             let mut running = Vec::new();

@@ -105,7 +105,7 @@ pub struct OrphanMessages {
 }
 
 impl OrphanMessages {
-    /// For a type whose examinations find no guards of other boundaries.
+    /// For a type whose proofs find no guards of other boundaries.
     pub(super) const NONE: Self = Self {
         location: "",
         remedy: "",

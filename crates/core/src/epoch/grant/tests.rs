@@ -12,7 +12,7 @@ fn n(epoch: u64) -> Epoch {
     Epoch::new(epoch).unwrap()
 }
 
-/// Builds a Lease with uid U1. `""` means no holder.
+/// Builds a Lease with uid U1. `""` means no owner.
 fn lease(holder: &str, transitions: i32, acquired: i64) -> LeaseView {
     LeaseView {
         uid: "U1".into(),
@@ -69,7 +69,7 @@ impl SimulatedLock {
         }
     }
 
-    /// A lock without a holder, at an epoch inside its own reserved block.
+    /// A lock without an owner, at an epoch inside its own reserved block.
     fn at(epoch: u64) -> Self {
         let reservation = Reservation {
             last: (epoch + mint::BLOCK - 1).min(Epoch::MAX_VALUE),
@@ -82,7 +82,7 @@ impl SimulatedLock {
         }
     }
 
-    /// A lock whose holder has the active grant `epoch` in the term that `view` shows.
+    /// A lock whose owner has the active grant `epoch` in the term that `view` shows.
     fn active(epoch: u64, view: &LeaseView) -> Self {
         let mut lock = Self::at(epoch - 1);
         lock.reconcile(view);
@@ -371,7 +371,7 @@ fn term_begins_only_when_the_lease_shows_an_ownership_change() {
     }
 }
 
-/// The same holder begins a new term after a release. Covers both an empty and an absent `holderIdentity`.
+/// The same owner begins a new term after a release. Covers both an empty and an absent `holderIdentity`.
 #[test]
 fn release_mints_no_epoch_and_reacquisition_mints_one() {
     for case in ["holderIdentity: \"\"", "duration: 1"] {
@@ -423,7 +423,7 @@ fn another_pod_behind_the_same_name_gets_a_new_epoch() {
     assert_eq!(lock.granted(), granted(6, "db-0"));
 }
 
-/// The Lease is deleted, then created by another holder or by the same one; the old one may still believe
+/// The Lease is deleted, then created by another owner or by the same one; the old one may still believe
 /// that it holds it.
 #[test]
 fn a_deleted_lease_keeps_the_floor_and_a_recreated_one_is_a_new_term() {
@@ -478,7 +478,7 @@ fn invalid_holder_gets_no_grant_and_is_never_truncated() {
     }
 }
 
-/// An empty spec has no holder. A takeover is detected even if `leaseTransitions` is stuck at `i32::MAX`.
+/// An empty spec has no owner. A takeover is detected even if `leaseTransitions` is stuck at `i32::MAX`.
 #[test]
 fn handles_empty_lease_spec_and_maximum_transition_count() {
     let empty = LeaseView {
@@ -496,7 +496,7 @@ fn handles_empty_lease_spec_and_maximum_transition_count() {
 }
 
 /// Rule 4 (docs/development/design.md, Terms) is disabled after it alone began three terms in a row, and enabled again
-/// when the holder changes.
+/// when the owner changes.
 #[test]
 fn renewals_that_rewrite_both_fields_begin_at_most_three_terms() {
     let mut lock = SimulatedLock::active(5, &lease("a", 0, 10));
@@ -1163,7 +1163,7 @@ fn a_revoked_term_gets_no_grant_from_a_restore() {
     assert!(!lock.would_change(&old));
 }
 
-/// Raising the floor, for example after a restore, activates every boundary again without admitting a holder.
+/// Raising the floor, for example after a restore, activates every boundary again without admitting an owner.
 #[test]
 fn raised_floor_fences_a_revoked_term_again() {
     let a = lease("a", 3, 10);

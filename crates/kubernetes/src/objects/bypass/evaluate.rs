@@ -1,4 +1,4 @@
-//! Decides which holders of a bypassing permission are findings. No I/O.
+//! Decides which subjects with a bypassing permission are findings. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -189,7 +189,7 @@ impl<'a> BypassAudit<'a> {
             examples(descriptions, descriptions.len(), MAX_LISTED)
         );
 
-        // Revoking the permission could stop its holder, and exempting the owners would defeat the guard.
+        // Revoking the permission could stop its subject, and exempting the owners would defeat the guard.
         let fix = exemption(subject, may_be_worker.then_some(type_field))
             .filter(|_| !by_writer && !self.is_owners_account(subject));
         Finding::bypass(by_writer, text)

@@ -223,7 +223,7 @@ fn owner_unique(
         .map(|l| l.identity)
         .unwrap_or_default();
     let lease = match &observed.lease {
-        // An unreadable Lease may still have a holder.
+        // An unreadable Lease may still have an owner.
         LeaseRead::Forbidden(permission) => {
             return unknown(
                 reason::FORBIDDEN,

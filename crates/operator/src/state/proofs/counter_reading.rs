@@ -7,13 +7,13 @@
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CounterReading {
     pub(super) value: u64,
-    /// `status.guardCounter` when the examination began.
+    /// `status.guardCounter` when the proof attempt began.
     pub(super) recorded_at_start: Option<u64>,
 }
 
 impl CounterReading {
     /// Whether the reading may replace `recorded`. It may be lower only if the status is unchanged since the
-    /// examination began, in which case the counter was reset.
+    /// proof attempt began, in which case the counter was reset.
     pub(super) fn supersedes(self, recorded: Option<u64>) -> bool {
         recorded == self.recorded_at_start
             || (self.recorded_at_start..=Some(self.value)).contains(&recorded)

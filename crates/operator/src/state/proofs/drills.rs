@@ -1,4 +1,4 @@
-//! A boundary's drills: examinations on request, whose details are published. Pure.
+//! A boundary's drills: proof attempts on request, whose details are published. Pure.
 
 use fencedlock_core::{
     api::{Drill, WriteBoundary},
@@ -15,7 +15,7 @@ const MAX_FAILURE: usize = 240;
 
 #[derive(Default)]
 pub(super) struct Drills {
-    /// The drill that the running examination belongs to, and its start.
+    /// The drill that the running proof attempt belongs to, and its start.
     pub(super) running: Option<(Drill, Instant)>,
     /// The last drill that ended.
     pub(super) last: Option<Drill>,
@@ -70,7 +70,7 @@ impl Drills {
         });
     }
 
-    /// Ends the running drill, if any, with the results of its examination.
+    /// Ends the running drill, if any, with the results of its proof attempt.
     pub(super) fn examined(&mut self, examined: &Examined) {
         let Some((drill, _)) = self.running.take() else {
             return;

@@ -27,7 +27,7 @@ use super::{
 };
 use crate::decide::boundary::KnownFence;
 
-/// When this process set a fence or found it lost, and the result. It overrides examinations that began earlier.
+/// When this process set a fence or found it lost, and the result. It overrides proof attempts that began earlier.
 pub(super) type FenceChange = (Instant, KnownFence);
 
 /// The fence, if it was moved after `instant`.
@@ -46,13 +46,13 @@ pub(super) struct ProofEvidence {
     pub(super) seen: BoundaryEvidence,
     /// The last complete proof, until it is voided.
     pub(super) proven: Option<Proven>,
-    /// The error of the last examination, if it failed.
+    /// The error of the last proof attempt, if it failed.
     pub(super) failure: Option<Finding>,
     /// What the backend found after that failure.
     pub(super) diagnosis: Vec<Problem>,
-    /// Whether the proof was voided. The status must then drop it, even if no examination has succeeded yet.
+    /// Whether the proof was voided. The status must then drop it, even if no attempt has succeeded yet.
     pub(super) was_voided: bool,
-    /// Set while the contract is withdrawn. Only an examination that starts after this time restores it.
+    /// Set while the contract is withdrawn. Only a proof attempt that starts after this time restores it.
     pub(super) withdrawn_until: Option<Instant>,
     /// When an activation last found the fence closed and draining, and for which owner.
     pub(super) draining: Option<FenceChange>,
@@ -95,7 +95,7 @@ impl ProofEvidence {
             .map(|_| format!("the last proof no longer counts: {cause}"))
     }
 
-    /// Discards the proof, and any proof from an examination that starts before `until`.
+    /// Discards the proof, and any proof from an attempt that starts before `until`.
     #[must_use]
     pub(super) fn withdraw(&mut self, cause: &str, until: Instant) -> Option<String> {
         let was_valid = self
@@ -112,7 +112,7 @@ impl ProofEvidence {
         self.void(cause).filter(|_| was_valid)
     }
 
-    /// Records an examination. A rolled-back fence means that this is not the store that was proven, even if
+    /// Records a proof attempt. A rolled-back fence means that this is not the store that was proven, even if
     /// everything else matches.
     #[must_use]
     pub(super) fn examined(
@@ -174,7 +174,7 @@ impl ProofEvidence {
         }
     }
 
-    /// The time until the next attempt, if the backend or a withdrawal keeps an examination from giving a proof.
+    /// The time until the next attempt, if the backend or a withdrawal keeps one from giving a proof.
     pub(super) fn proof_delay(&self, examined: &Examined) -> Option<Duration> {
         match examined.examination.findings.unproven_cause() {
             Some((reason::DRAINING, _)) => Some(DRAIN_POLL),
@@ -185,7 +185,7 @@ impl ProofEvidence {
         }
     }
 
-    /// Whether this process has ended an examination, with or without a result.
+    /// Whether this process has ended a proof attempt, with or without a result.
     pub(super) const fn has_result(&self) -> bool {
         self.last.is_some() || self.failure.is_some()
     }
@@ -194,7 +194,7 @@ impl ProofEvidence {
         self.last.as_ref().map(|last| last.started)
     }
 
-    /// The fence that the last examination read.
+    /// The fence that the last proof attempt read.
     pub(super) fn last_fence(&self) -> Option<KnownFence> {
         let last = self.last.as_ref()?;
         Some(last.examination.fence.as_ref().map(Fence::owner))
@@ -219,7 +219,7 @@ impl ProofEvidence {
     ) -> BoundaryEvidence {
         let mut seen = self.seen.clone();
         if let Some(cause) = &self.failure {
-            // Report the failed examination. Earlier evidence still counts until it expires.
+            // Report the failed proof attempt. Earlier evidence still counts until it expires.
             seen.findings.push(cause.clone());
             seen.examined = false;
             if !self.diagnosis.is_empty() {
@@ -248,7 +248,7 @@ impl ProofEvidence {
     }
 }
 
-/// Adds the limits and the durability risk of an earlier proof that still counts, because the checks that found them
+/// Adds the limits and the durability risk of an earlier proof that still counts, because the steps that found them
 /// may not have run this time. The limits keep their order.
 fn with_earlier_risks(new: &Findings, earlier: &Findings) -> Findings {
     let is_risk =

@@ -1,4 +1,4 @@
-//! Runs one examination.
+//! Runs one proof attempt.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,19 +28,19 @@ use crate::state::{
     interner::Interner,
 };
 
-/// The maximum number of concurrent examinations. It is high because those that wait for an unresponsive
+/// The maximum number of concurrent proof attempts. It is high because those that wait for an unresponsive
 /// database count too.
 const MAX_CONCURRENT: usize = 512;
 /// The part of that number that one namespace may use.
 const MAX_PER_NAMESPACE: usize = 128;
 
-/// Short, because the examination's result waits for the diagnosis, and may withdraw a proof.
+/// Short, because the attempt's result waits for the diagnosis, and may withdraw a proof.
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The parameters of an examination.
+/// The parameters of a proof attempt.
 pub(crate) struct ExaminationJob {
     pub(crate) backend: Arc<dyn Backend>,
-    /// The parts of the request that come from the lock. The others are set when the examination starts.
+    /// The parts of the request that come from the lock. The others are set when the proof attempt starts.
     pub(crate) request: ExamineRequest,
     /// Whether the boundary's database issues the lock's epochs. `None` if the lock is missing or malformed.
     pub(crate) is_keyed: Option<bool>,
@@ -56,7 +56,7 @@ pub(crate) struct ExaminationJob {
 /// The parameters that [`super::lifecycle`] chooses when a proof starts.
 pub(super) struct Occasion {
     pub(super) urgency: Urgency,
-    /// Takes the examination out of the backend's queue.
+    /// Takes the proof attempt out of the backend's queue.
     pub(super) dequeue: CancellationToken,
     pub(super) reset: Option<CountsReset>,
     /// The floor of the recovery that must precede it, if the store may have lost commits.
@@ -64,7 +64,7 @@ pub(super) struct Occasion {
     pub(super) date: Timestamp,
 }
 
-/// An examination that returned a report.
+/// A proof attempt that returned a report.
 #[derive(Clone)]
 pub(super) struct Examined {
     /// When it left the backend's queue.
@@ -83,7 +83,7 @@ pub(super) struct Examined {
     pub(super) recovery: Option<(EpochFloor, Recovery)>,
 }
 
-/// What the examinations of one shard share.
+/// What the proof attempts of one shard share.
 pub(super) struct Runner {
     permits: Semaphore,
     shares: WeakMap<Option<String>, Semaphore>,
@@ -107,7 +107,7 @@ impl Runner {
             .get_or_insert_with(namespace, || Arc::new(Semaphore::new(MAX_PER_NAMESPACE)))
     }
 
-    /// Runs an examination once the backend has capacity and a permit is available. Returns `None` if it did not
+    /// Runs a proof attempt once the backend has capacity and a permit is available. Returns `None` if it did not
     /// start, because `dequeue` was cancelled or its specs changed.
     pub(super) async fn examine(
         self: Arc<Self>,
@@ -258,7 +258,7 @@ async fn recover(
 }
 
 /// Everything that the backend finds wrong with its store, if the store can show more than the `fault` that ended
-/// an examination.
+/// a proof attempt.
 async fn diagnose(backend: &dyn Backend, fault: Option<SetupFault>) -> Option<Vec<Problem>> {
     if !backend.can_diagnose(fault) {
         return None;
@@ -274,7 +274,7 @@ async fn diagnose(backend: &dyn Backend, fault: Option<SetupFault>) -> Option<Ve
 }
 
 /// Adds the limit `NoClaimSeen` if claims are overdue, and returns the time after which they must be read
-/// again. An incomplete examination may not have read them, and keeps the earlier limits.
+/// again. An incomplete proof attempt may not have read them, and keeps the earlier limits.
 fn check_claims(
     report: &mut Examination,
     expected: ShortDuration,

@@ -47,7 +47,7 @@ pub(super) struct Lifecycle {
     predates_leadership: bool,
 }
 
-/// The state of the current examination when its progress was last collected.
+/// The state of the current proof attempt when its progress was last collected.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ExaminationState {
     Idle,
@@ -56,10 +56,10 @@ pub(super) enum ExaminationState {
     Failed(Duration),
 }
 
-/// What a reconcile knows when it plans the next examination.
+/// What a reconcile knows when it plans the next proof attempt.
 pub(super) struct Planning {
     pub(super) attempt: ExaminationState,
-    /// Whether that examination or a discarded one is running. Another one would use the same canary.
+    /// Whether that proof attempt or a discarded one is running. Another one would use the same canary.
     pub(super) is_running: bool,
     pub(super) moved_by: MovedBy,
     pub(super) expects_claims: bool,
@@ -68,7 +68,7 @@ pub(super) struct Planning {
 /// What follows a reconcile.
 pub(super) enum Next {
     Wait(Duration),
-    /// The end of the running examination requeues the boundary.
+    /// The end of the running proof attempt requeues the boundary.
     AwaitExamination,
     Examine {
         ends_backoff: bool,
@@ -142,7 +142,7 @@ impl Lifecycle {
     }
 
     /// The lock changed to or from `epochs: Database`, which needs another guard. The caller must discard any
-    /// running examination.
+    /// running proof attempt.
     pub(super) fn epoch_source_changed(&mut self, now: Instant) {
         self.evidence.is_keyed = !self.evidence.is_keyed;
         self.evidence.keys = None;
@@ -152,7 +152,7 @@ impl Lifecycle {
         self.schedule.hurry(now);
     }
 
-    /// A recovery begins or ends. Its beginning voids the proof, and also that of a running examination.
+    /// A recovery begins or ends. Its beginning voids the proof, and also that of a running proof attempt.
     pub(super) fn recover(&mut self, floor: Option<EpochFloor>, now: Instant) {
         if floor == self.recovery_floor {
             return;
@@ -189,7 +189,7 @@ impl Lifecycle {
         }
     }
 
-    /// A fence was set. An examination that found none is repeated, but not continuously if it is lost again.
+    /// A fence was set. A proof attempt that found none is repeated, but not continuously if it is lost again.
     pub(super) fn fence_set(&mut self) {
         if let Some(last) = self
             .evidence
@@ -202,7 +202,7 @@ impl Lifecycle {
         }
     }
 
-    /// The contract is withdrawn. Examinations that start before `until` cannot restore it.
+    /// The contract is withdrawn. Proof attempts that start before `until` cannot restore it.
     pub(super) fn withdraw(&mut self, cause: &str, until: Instant) {
         self.publication
             .report_void(self.evidence.withdraw(cause, until));
@@ -219,7 +219,7 @@ impl Lifecycle {
         true
     }
 
-    /// Whether `next` may replace the recorded status. A conflict with another replica may cause an examination.
+    /// Whether `next` may replace the recorded status. A conflict with another replica may cause a proof attempt.
     pub(super) fn may_record(
         &mut self,
         boundary: &WriteBoundary,
@@ -273,7 +273,7 @@ impl Lifecycle {
         ExaminationState::Idle
     }
 
-    /// A reconcile ends: decides whether to examine the boundary now.
+    /// A reconcile ends: decides whether to test the boundary now.
     pub(super) fn plan(
         &mut self,
         boundary: &WriteBoundary,
@@ -306,7 +306,7 @@ impl Lifecycle {
 
         let mut ends_backoff = self.schedule.needs_reexamination;
         if let Some(request) = self.drills.pending(boundary) {
-            // A drill ignores the schedule, and needs an examination that starts after the request.
+            // A drill ignores the schedule, and needs a proof attempt that starts after the request.
             self.schedule.urgency = Urgency::Urgent;
             if is_running {
                 return Next::AwaitExamination;
@@ -320,7 +320,7 @@ impl Lifecycle {
 
         self.follow_lock(boundary, moved_by, is_running, now);
         if expects_claims && self.schedule.start.at.is_none() {
-            // Only an examination shows when the next claim is due, and this process has started none.
+            // Only a proof attempt shows when the next claim is due, and this process has started none.
             self.schedule.due = now;
         }
         if self.schedule.start.reset != CountsReset::of(boundary) {
@@ -335,7 +335,7 @@ impl Lifecycle {
         }
     }
 
-    /// An examination starts. Completes its request.
+    /// A proof attempt starts. Completes its request.
     pub(super) fn started(
         &mut self,
         boundary: &WriteBoundary,
@@ -351,7 +351,7 @@ impl Lifecycle {
             fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
         request.moved_by = self.schedule.moved_by;
 
-        // Any change from here on triggers another examination.
+        // Any change from here on triggers another proof attempt.
         self.schedule.needs_reexamination = false;
         self.schedule.start = ExaminationStart {
             at: Some(date),
@@ -387,7 +387,7 @@ impl Lifecycle {
         }
     }
 
-    /// Examines the boundary if the lock's coordinator changed to or from a Lease, a user raised the floor, or a
+    /// Tests the boundary if the lock's coordinator changed to or from a Lease, a user raised the floor, or a
     /// new owner took the fence of another boundary. A missing or malformed lock changes nothing.
     fn follow_lock(
         &mut self,
@@ -415,7 +415,7 @@ impl Lifecycle {
         self.schedule.moved_by = moved_by;
     }
 
-    /// An examination ended without a report.
+    /// A proof attempt ended without a report.
     fn failed(&mut self, cause: Finding, voids_proof: bool, now: Instant) {
         if voids_proof {
             self.publication
@@ -427,7 +427,7 @@ impl Lifecycle {
         self.publication.checked_at = self.schedule.start.at;
     }
 
-    /// An examination returned a report.
+    /// A proof attempt returned a report.
     fn examined(
         &mut self,
         boundary: &WriteBoundary,
@@ -452,7 +452,7 @@ impl Lifecycle {
         let was_moved = moved_after(moved, Some(examined.started)).is_some();
         let is_lower = epoch < schedule.start.epoch;
         // The highest epoch of all keys keeps rising, and another replica may have recorded a later reading.
-        // It is news only if it is below one that was recorded before this examination.
+        // It is news only if it is below one that was recorded before this proof attempt.
         let is_news = if evidence.is_keyed {
             found.keys.is_some() && is_lower
         } else {
@@ -550,7 +550,7 @@ mod tests {
             .unwrap()
     }
 
-    /// Records an examination that starts and ends at `now`.
+    /// Records a proof attempt that starts and ends at `now`.
     fn examine(
         state: &mut Lifecycle,
         boundary: &WriteBoundary,
@@ -631,7 +631,7 @@ mod tests {
             floor: 100,
             newest: None,
         };
-        // Returns whether the next examination is early.
+        // Returns whether the next proof attempt is early.
         let is_early_after = |state: &mut Lifecycle, applied_floor: Option<u64>| {
             let keys = applied_floor.map(|applied_floor| {
                 with_fields!(KeyFences {

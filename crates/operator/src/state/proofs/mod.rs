@@ -1,4 +1,4 @@
-//! Examines boundaries in the background, and keeps the evidence for their verdicts.
+//! Tests boundaries in the background, and keeps the evidence for their verdicts.
 //!
 //! Start with [`Proofs`], which reads the clock and runs the jobs. It passes each event to the boundary's
 //! `lifecycle`, whose parts are pure: `schedule`, `evidence`, `publication` and `drills`. The state diagram is in

@@ -14,7 +14,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 const MAX_WRITERS: usize = 16;
 const MAX_NAME: usize = 128;
 
-/// The counts of an examination that started at `started`, within the size limits of a status.
+/// The counts of a proof attempt that started at `started`, within the size limits of a status.
 pub(super) fn summarize(
     report: &Examination,
     reset: Option<CountsReset>,

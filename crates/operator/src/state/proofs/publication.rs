@@ -23,13 +23,13 @@ use crate::{
 #[derive(Default)]
 pub(super) struct ProofPublication {
     pub(super) unreported: UnreportedResults,
-    /// Whether the last examination read a fence below the one that the status showed at its start.
+    /// Whether the last proof attempt read a fence below the one that the status showed at its start.
     pub(super) found_rollback: bool,
     /// The last reading of the guard's refused-write counter.
     pub(super) refused: Option<u64>,
     /// The same reading, until the status includes it.
     pub(super) counter: Option<CounterReading>,
-    /// The start of the last examination that ended, with or without a report.
+    /// The start of the last proof attempt that ended, with or without a report.
     pub(super) checked_at: Option<Timestamp>,
     /// Whether the status had a proof when this process last saw it.
     pub(super) has_proof: bool,
@@ -62,7 +62,7 @@ impl ProofPublication {
     }
 
     /// Discards an unreported reading of the fence if another replica has recorded a higher fence since that
-    /// examination began. Returns whether it did.
+    /// proof attempt began. Returns whether it did.
     pub(super) fn discard_overtaken_fence(&mut self, boundary: &WriteBoundary) -> bool {
         let is_overtaken = |fence: &mut KnownFence| {
             is_rolled_back(boundary, fence.as_ref().map(|(epoch, _)| *epoch))

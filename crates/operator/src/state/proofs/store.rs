@@ -1,4 +1,4 @@
-//! The proofs of all boundaries of a shard. Each is examined on its own schedule, so an unresponsive database
+//! The proofs of all boundaries of a shard. Each is tested on its own schedule, so an unresponsive database
 //! delays no other boundary's proof and no lock's epoch.
 
 use std::{
@@ -42,7 +42,7 @@ use crate::{
     state::{background::JobProgress, periodic::PeriodicJob, schedule::refresh_interval},
 };
 
-/// The examinations and proofs of one shard. [`Lifecycle`] describes the events.
+/// The proof attempts and proofs of one shard. [`Lifecycle`] describes the events.
 pub(crate) struct Proofs {
     backends: Arc<dyn Backends>,
     records: PeriodicJob<Record, Option<Examined>>,
@@ -51,7 +51,7 @@ pub(crate) struct Proofs {
     runner: Arc<Runner>,
 }
 
-/// The examination that [`Proofs::start_due`] may start.
+/// The proof attempt that [`Proofs::start_due`] may start.
 pub(crate) struct PlannedExamination {
     job: ExaminationJob,
     planning: Planning,
@@ -59,13 +59,13 @@ pub(crate) struct PlannedExamination {
 
 struct Record {
     state: Lifecycle,
-    /// The urgency with which the latest examination was queued. Dropping the guard takes it out of the
+    /// The urgency with which the latest proof attempt was queued. Dropping the guard takes it out of the
     /// backend's queue, unless it has started.
     queued: Option<(Urgency, DropGuard)>,
 }
 
 impl Record {
-    /// Applies an event. A routine examination that has become urgent leaves its queue.
+    /// Applies an event. A routine proof attempt that has become urgent leaves its queue.
     fn apply<T>(&mut self, event: impl FnOnce(&mut Lifecycle, Instant) -> T) -> T {
         let result = event(&mut self.state, Instant::now());
         self.queued
@@ -112,7 +112,7 @@ impl Proofs {
         self.moved.lock().get(key).cloned()
     }
 
-    /// Collects a finished examination. Returns its probe results, and the argument for [`Self::start_due`].
+    /// Collects a finished proof attempt. Returns its probe results, and the argument for [`Self::start_due`].
     pub(crate) fn collect(
         &self,
         boundary: &WriteBoundary,
@@ -140,11 +140,11 @@ impl Proofs {
             }
 
             if job.request.moved_by.floor() > record.state.schedule.moved_by.floor() {
-                // A queued examination has the former floor, and would only delay the one that applies the new one.
+                // A queued proof attempt has the former floor, and would only delay the one that applies the new one.
                 record.queued = None;
             }
 
-            // Checked first: an examination that ends from here on is collected before another one starts.
+            // Checked first: a proof attempt that ends from here on is collected before another one starts.
             let is_running = run.is_running();
             let progress = run.collect();
             let (probes, is_running) = match &progress {
@@ -169,7 +169,7 @@ impl Proofs {
         })
     }
 
-    /// Starts the examination if it is due. Returns the requeue delay.
+    /// Starts the proof attempt if it is due. Returns the requeue delay.
     pub(crate) fn start_due(
         &self,
         boundary: &WriteBoundary,
@@ -221,17 +221,17 @@ impl Proofs {
         self.start_due(boundary, planned, date, &Queue::default())
     }
 
-    /// Makes an examination due now, because the boundary changed.
+    /// Makes a proof attempt due now, because the boundary changed.
     pub(crate) fn examine_now(&self, key: &ObjectKey) {
         self.apply(key, Lifecycle::changed);
     }
 
-    /// Has each examination begin with a recovery to this floor, or with none.
+    /// Has each proof attempt begin with a recovery to this floor, or with none.
     pub(crate) fn recover(&self, key: &ObjectKey, floor: Option<EpochFloor>) {
         self.apply(key, |state, now| state.recover(floor, now));
     }
 
-    /// Whether examinations begin with a recovery.
+    /// Whether proof attempts begin with a recovery.
     pub(crate) fn is_recovering(&self, key: &ObjectKey) -> bool {
         let floor = self.records.with(key, |record| record.state.recovery_floor);
         floor.flatten().is_some()
@@ -246,7 +246,7 @@ impl Proofs {
         self.apply(key, Lifecycle::activation_failed);
     }
 
-    /// Withdraws the boundary's contract. Examinations that start within `timeout` cannot restore it.
+    /// Withdraws the boundary's contract. Proof attempts that start within `timeout` cannot restore it.
     pub(crate) fn withdraw(&self, key: &ObjectKey, cause: &str, timeout: Duration) {
         self.apply(key, |state, now| state.withdraw(cause, now + timeout));
     }
@@ -313,7 +313,7 @@ impl Proofs {
     }
 
     /// Drops all state of a deleted boundary. A new boundary of the same name waits for the running
-    /// examination, because both would use the same canary.
+    /// proof attempt, because both would use the same canary.
     pub(crate) fn forget(&self, key: &ObjectKey) {
         self.records.abandon(key);
         self.moved.lock().remove(key);
@@ -330,7 +330,7 @@ impl Proofs {
         })
     }
 
-    /// The fence that this process set, unless an examination has read it since.
+    /// The fence that this process set, unless a proof attempt has read it since.
     pub(crate) fn moved_to(&self, key: &ObjectKey) -> Option<KnownFence> {
         let examined_at = self
             .records
@@ -339,7 +339,7 @@ impl Proofs {
         moved_after(self.last_move(key), examined_at)
     }
 
-    /// The latest fence from an activation or an examination, or `None` if this process has not seen it.
+    /// The latest fence from an activation or a proof attempt, or `None` if this process has not seen it.
     pub(crate) fn fence(&self, key: &ObjectKey) -> Option<KnownFence> {
         self.moved_to(key).or_else(|| {
             self.records
@@ -347,7 +347,7 @@ impl Proofs {
         })
     }
 
-    /// The result of this process's last examination of the boundary, if any.
+    /// The result of this process's last attempt to prove the boundary, if any.
     pub(crate) fn last(&self, boundary: &WriteBoundary) -> Option<Arc<Examination>> {
         self.current(boundary, |state| {
             Some(Arc::clone(&state.evidence.last.as_ref()?.examination))
@@ -473,13 +473,13 @@ impl Proofs {
         })
     }
 
-    /// Whether this process has ended an examination of the boundary's current spec.
+    /// Whether this process has ended a attempt to prove the boundary's current spec.
     pub(crate) fn has_result(&self, boundary: &WriteBoundary) -> bool {
         self.current(boundary, |state| Some(state.evidence.has_result()))
             .unwrap_or(false)
     }
 
-    /// The guards of other boundaries that a boundary's last examination saw.
+    /// The guards of other boundaries that a boundary's last proof attempt saw.
     pub(crate) fn guards_seen_by(&self, boundary: &WriteBoundary) -> Arc<[Arc<OtherGuard>]> {
         self.current(boundary, |state| {
             Some(Arc::clone(&state.evidence.last.as_ref()?.other_guards))
@@ -487,7 +487,7 @@ impl Proofs {
         .unwrap_or_default()
     }
 
-    /// The guards of other boundaries that the last examinations saw.
+    /// The guards of other boundaries that the last proof attempts saw.
     pub(crate) fn other_guards(&self) -> Vec<Arc<OtherGuard>> {
         let mut guards = Vec::new();
         let mut listed = HashSet::new();
@@ -537,7 +537,7 @@ mod tests {
         }
     }
 
-    /// An examination keeps running across a leadership change, and the next one waits for it because both
+    /// A proof attempt keeps running across a leadership change, and the next one waits for it because both
     /// would use the same canary. Unreported refused writes are kept until the replica leads again.
     #[tokio::test]
     async fn leadership_change_keeps_examinations_serial_and_refusals_pending() {
@@ -582,7 +582,7 @@ mod tests {
         assert!(proofs.last(&boundary).is_some() && db.examinations() == 2);
     }
 
-    /// A backend whose queue of routine examinations never moves.
+    /// A backend whose queue of routine proof attempts never moves.
     #[derive(Debug)]
     struct Congested(Memory);
 
@@ -665,7 +665,7 @@ mod tests {
                 })
                 .unwrap()
         };
-        // Nothing is awaited, so the examination stays in the queue.
+        // Nothing is awaited, so the proof attempt stays in the queue.
         assert_eq!(
             [10, 10, 20].map(drive),
             [Some(Urgency::Urgent), Some(Urgency::Urgent), None]
@@ -719,7 +719,7 @@ mod tests {
         );
     }
 
-    /// An examination that predates another replica's status is no evidence against it.
+    /// A proof attempt that predates another replica's status is no evidence against it.
     #[tokio::test]
     async fn status_from_another_replica_is_kept_until_the_next_examination() {
         let status = |verdict: &str, reason: &str| -> WriteBoundaryStatus {
@@ -808,7 +808,7 @@ mod tests {
             ..later.clone()
         };
         assert!(may(&moving, &moved) && !may(&moved, &moving));
-        // After the higher fence is recorded, a replica that reports the old one has examined a restored
+        // After the higher fence is recorded, a replica that reports the old one has tested a restored
         // database.
         proofs.mark_reported(&key, &moved);
         assert!(!may(&later, &moved));

@@ -33,7 +33,7 @@ use crate::{
 
 type Reply = oneshot::Sender<Result<Examination, ExamineError>>;
 
-/// A backend whose examinations run until the test replies. It holds the description of the running one.
+/// A backend whose proof attempts run until the test replies. It holds the description of the running one.
 #[derive(Debug, Default)]
 struct Scripted(Mutex<Option<(String, Reply)>>);
 
@@ -204,7 +204,7 @@ impl Scenario {
         tick().await;
     }
 
-    /// Ends the running examination, or else a new one, and collects its result.
+    /// Ends the running proof attempt, or else a new one, and collects its result.
     async fn examine(&self, result: Result<Examination, ExamineError>) {
         if self.backend.0.lock().is_none() {
             self.proofs.examine_now(&key_of(&self.boundary));
@@ -222,7 +222,7 @@ impl Scenario {
         self.drive().await;
     }
 
-    /// The verdict's reason, what the next status would report, and the next or running examination.
+    /// The verdict's reason, what the next status would report, and the next or running proof attempt.
     async fn state(&self) -> String {
         let wait = self.drive().await;
         let unreported = self.proofs.unreported(&key_of(&self.boundary));
@@ -263,7 +263,7 @@ async fn tick() {
     tokio::time::sleep(Duration::from_millis(1)).await;
 }
 
-/// The result of an examination. `number` is the epoch of the fence and the counter of refused writes.
+/// The result of a proof attempt. `number` is the epoch of the fence and the counter of refused writes.
 async fn result(name: &str, number: u64) -> Result<Examination, ExamineError> {
     let mut found = Memory::default()
         .examine(&ExamineRequest::default(), Urgency::Routine)

@@ -28,7 +28,7 @@ async fn impatient(server: &Server, kind: Kind) -> (Guarded, String) {
     let mut guarded = Guarded::declare(server, kind).await;
     guarded.world.spec["patience"] = "50ms".into();
     guarded.world.admin("create table other (id int)").await;
-    // A canary's race can outlast this patience, so the examination's result is ignored.
+    // A canary's race can outlast this patience, so the proof's result is ignored.
     drop(guarded.boundary("uid").report(&guarded.request()).await);
     let claim = guarded.take_over(1).await;
     (guarded, claim)

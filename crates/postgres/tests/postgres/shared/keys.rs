@@ -73,7 +73,7 @@ pub async fn snapshot(client: &Client, level: &str) {
 }
 
 pub async fn be_impatient(world: &mut World) {
-    // A canary's race can outlast this patience on a busy machine, so the examination's result is ignored.
+    // A canary's race can outlast this patience on a busy machine, so the proof's result is ignored.
     world.spec["patience"] = json!("200ms");
     world.generation += 1;
     drop(world.report().await);
@@ -366,7 +366,7 @@ async fn the_state_of_a_claim_is_told_without_a_lock(mut world: World) -> Vec<St
     results
 }
 
-/// The operator deletes expired fences during an examination.
+/// The operator deletes expired fences during a proof.
 async fn an_extension_restarts_the_retention(world: World) -> Vec<String> {
     let (a, b) = workers(&world).await;
     let (extended, expired) = (take(&a, "1").await, take(&a, "2").await);

@@ -164,7 +164,7 @@ impl Guarded {
         write(&self.world.worker().await, "").await
     }
 
-    /// Why an examination voids the proof.
+    /// Why a proof attempt voids the proof.
     async fn obstacle(&self, uid: &str, request: &ExamineRequest) -> String {
         match self.boundary(uid).report(request).await {
             Err(ExamineError::VoidsProof(cause)) => cause.to_string(),
@@ -560,7 +560,7 @@ async fn the_privilege_to_open_a_guard_is_a_bypass() {
         .world
         .admin("grant update on BASE_opened to APP")
         .await;
-    // The examination that closes the guard reports it too.
+    // The proof that closes the guard reports it too.
     guarded.boundary("uid").open().await.unwrap();
     let bypasses = guarded.world.examine().await.bypasses();
     assert!(
@@ -571,7 +571,7 @@ async fn the_privilege_to_open_a_guard_is_a_bypass() {
     );
 }
 
-/// Whatever the isolation level, no write without a claim commits after the examination that closed the guard.
+/// Whatever the isolation level, no write without a claim commits after the proof that closed the guard.
 #[tokio::test]
 async fn no_unclaimed_write_commits_after_a_proof() {
     let guarded = Guarded::install(Server::shared(), Kind::Keys).await;

@@ -1,4 +1,4 @@
-//! What an examination reports about shared tables and keys: proofs, limits, bypasses and alterations.
+//! What a proof attempt reports about shared tables and keys: proofs, limits, bypasses and alterations.
 
 use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_store::proof::{Outcome, Probe};

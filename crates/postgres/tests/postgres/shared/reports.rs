@@ -171,7 +171,7 @@ mod extended {
 
             world.spec["patience"] = json!("200ms");
             world.generation += 1;
-            // A canary's race can outlast this patience on a busy machine, so the examination's result is ignored.
+            // A canary's race can outlast this patience on a busy machine, so the proof's result is ignored.
             drop(world.report().await);
             let stalled = world
                 .db

@@ -118,7 +118,7 @@ impl World {
         self.report().await.unwrap()
     }
 
-    /// Changes the declaration and examines the boundary, which installs it.
+    /// Changes the declaration and tests the boundary, which installs it.
     pub async fn declare(&mut self, field: &str, value: Value) -> Examination {
         self.spec[field] = value;
         self.generation += 1;

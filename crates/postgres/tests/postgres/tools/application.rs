@@ -112,7 +112,7 @@ impl Application {
             .unwrap()
     }
 
-    /// Examines the boundary, and returns its verdict with the reason, and the message.
+    /// Tests the boundary, and returns its verdict with the reason, and the message.
     pub async fn verdict(&self) -> (String, String) {
         let spec = json!({"lockRef": {"name": "writer"}, "type": "Postgres", "mode": self.world.mode,
             "postgres": self.world.spec});

@@ -88,7 +88,7 @@ impl Subscriber {
     }
 }
 
-/// Asserts that neither an examination nor an activation adds a table.
+/// Asserts that neither a proof nor an activation adds a table.
 async fn assert_withheld(application: &Application) {
     let before = application.world.admin(GUARD_TABLES).await;
     let report = application.report(false).await;

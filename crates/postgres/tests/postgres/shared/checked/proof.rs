@@ -1,4 +1,4 @@
-//! What an examination reports about checked transactions.
+//! What a proof reports about checked transactions.
 
 use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_store::proof::{Outcome, Probe};
