@@ -308,6 +308,9 @@ async fn two_real_workers_race_and_the_former_owner_is_refused() {
 /// Prints the guarded table and the table `runs`, which has no guard.
 const STATE: &str = "psql -XAtq \"$URL\" -c 'table t' -c 'table runs'";
 
+/// Fails without the owner's claim, because its last statement writes the guarded table.
+const RESET: &str = "psql -X \"$URL\" -c 'delete from runs' -c \"update t set v = '0'\"";
+
 /// What a worker's exception handler does after a refusal.
 const RECORDS_FAILURE: &str = "psql -XAtq \"$URL\" -c \"insert into runs values ('failed')\"";
 
@@ -334,7 +337,7 @@ async fn a_stall_at_each_message_checks_the_data_under_a_lease() {
     let db = Db::new().await;
     let _operator = unowned_with_runs(&lab, &db).await;
     let write = "psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLOCK_EPOCH'\"";
-    let flags = ["--via", "URL", "--state", STATE];
+    let flags = ["--via", "URL", "--state", STATE, "--reset", RESET];
 
     let (code, printed, error) = with_flags(&lab, &db, &flags, write);
     let stalls = &printed["stalls"];
@@ -448,14 +451,7 @@ mod extended {
         let _operator = unowned_with_runs(&lab, &db).await;
         let mail = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}});
         lab.declare_boundary("mail", mail).await;
-        let flags = [
-            "--work",
-            "3s",
-            "--lease-duration",
-            "6s",
-            "--reset",
-            "psql -X \"$URL\" -c 'delete from runs'",
-        ];
+        let flags = ["--work", "3s", "--lease-duration", "6s", "--reset", RESET];
         let defective = WRITES.replace("exit 7", RECORDS_FAILURE);
         let check = format!("! {STATE} | grep failed");
 

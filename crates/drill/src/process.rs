@@ -1,6 +1,7 @@
 //! Runs the worker and the user's shell commands, and keeps their output.
 
 use std::{
+    ffi::OsString,
     fs::File,
     io,
     os::unix::fs::FileExt,
@@ -140,7 +141,12 @@ pub(crate) fn describe_exit(status: ExitStatus) -> String {
     )
 }
 
-/// The shell text of one of the user's flags, while it runs with the drill's own variables.
+/// The executable and arguments that run shell text.
+pub(crate) fn shell_arguments(text: &str) -> Vec<OsString> {
+    vec!["/bin/sh".into(), "-c".into(), text.into()]
+}
+
+/// The shell text of one of the user's flags, while it runs without the relay.
 pub(crate) struct ShellCommand {
     flag: &'static str,
     pub(crate) process: Process,
@@ -149,10 +155,15 @@ pub(crate) struct ShellCommand {
 impl ShellCommand {
     pub(crate) fn start(flag: &'static str, text: &str) -> io::Result<Self> {
         let command = WorkerCommand {
-            arguments: vec!["/bin/sh".into(), "-c".into(), text.into()],
+            arguments: shell_arguments(text),
             ..WorkerCommand::default()
         };
-        let process = Process::start(&command)?;
+        Self::start_prepared(flag, &command)
+    }
+
+    /// Starts a command that consists of [`shell_arguments`], and may have further variables.
+    pub(crate) fn start_prepared(flag: &'static str, command: &WorkerCommand) -> io::Result<Self> {
+        let process = Process::start(command)?;
         Ok(Self { flag, process })
     }
 

@@ -2,7 +2,13 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use crate::{inconclusive::Inconclusive, process::ShellCommand};
+use fencedlock_store::worker_command::WorkerCommand;
+use futures::future::LocalBoxFuture;
+
+use crate::{
+    inconclusive::{Inconclusive, Reason},
+    process::{ShellCommand, shell_arguments},
+};
 
 /// How to run the worker, prepare its data, and end its ownership.
 #[derive(Clone, Debug)]
@@ -19,15 +25,46 @@ pub struct Setup {
     pub timeout: Duration,
 }
 
+/// Acquires the lock on behalf of a worker that does not do so itself.
+pub trait Grants {
+    /// Ends the current ownership, begins the next, and adds its claim to the command.
+    fn next<'a>(
+        &'a mut self,
+        command: &'a [OsString],
+    ) -> LocalBoxFuture<'a, Result<WorkerCommand, String>>;
+}
+
+/// The command with the claim of a new term, or the unchanged command if it takes its lock itself.
+pub(crate) async fn with_claim(
+    arguments: &[OsString],
+    grants: Option<&mut (dyn Grants + '_)>,
+) -> Result<WorkerCommand, Inconclusive> {
+    match grants {
+        Some(grants) => grants
+            .next(arguments)
+            .await
+            .map_err(|problem| Inconclusive::new(Reason::NoTakeover, problem)),
+        None => Ok(WorkerCommand {
+            arguments: arguments.to_vec(),
+            ..WorkerCommand::default()
+        }),
+    }
+}
+
 impl Setup {
-    pub(crate) async fn reset(&self) -> Result<(), Inconclusive> {
-        match &self.reset {
-            Some(text) => {
-                let mut command = ShellCommand::start("--reset", text)?;
-                command.succeed(self.timeout).await
-            }
-            None => Ok(()),
-        }
+    /// Runs `--reset`, if there is one. With `grants` it runs as the owner, because a guard refuses it otherwise.
+    pub(crate) async fn reset(
+        &self,
+        grants: Option<&mut (dyn Grants + '_)>,
+    ) -> Result<(), Inconclusive> {
+        let Some(text) = &self.reset else {
+            return Ok(());
+        };
+
+        let command = with_claim(&shell_arguments(text), grants).await?;
+        ShellCommand::start_prepared("--reset", &command)?
+            .succeed(self.timeout)
+            .await
     }
 
     pub(crate) fn start_expire(&self) -> Result<Option<ShellCommand>, Inconclusive> {

@@ -55,7 +55,8 @@ pub(crate) struct Args {
     /// message that it sends there. Can be repeated
     #[arg(long, value_name = "VARIABLE", requires = "command")]
     pub(super) via: Vec<String>,
-    /// Shell text that restores the data and the work before each stall
+    /// Shell text that restores the data and the work before each stall. Under a FencedLock's Lease, it runs as
+    /// the owner, with the claim and the Redis login that the worker gets: do not take the Lease in it
     #[arg(long, value_name = "SHELL", requires = "command")]
     pub(super) reset: Option<String>,
     /// Shell text that frees the lock, instead of waiting for --lease-duration. With --via, it also runs after

@@ -12,7 +12,7 @@ use fencedlock_registry::environment::WorkerEnvironment;
 use fencedlock_store::worker_command::{ClaimDelivery, WorkerCommand};
 use futures::future::LocalBoxFuture;
 
-use crate::stall::Grants;
+use crate::setup::Grants;
 
 /// The Lease of a FencedLock.
 #[derive(Clone, Copy)]

@@ -19,12 +19,12 @@ use fencedlock_rules::drill::{ExaminationResult, ExaminedBoundary, RealRefusals,
 use fencedlock_store::worker_command::WorkerCommand;
 use rustix::process::Signal;
 
-use super::lease::{Lease, Owner};
+use super::lease::{Lease, LeaseGrants, Owner};
 use crate::{
     data::{DataResult, DataTest, Observation},
     inconclusive::Inconclusive,
     process::{GRACE_PERIOD, describe_exit},
-    setup::Setup,
+    setup::{Grants, Setup},
 };
 
 /// The inputs of a drill that stalls a worker once.
@@ -75,7 +75,10 @@ impl RealDrill<'_> {
     ) -> io::Result<(Workers, Option<DataResult>)> {
         let mut signals = Signals::new()?;
         let mut state = DrillState::default();
-        let before = interruptible(&mut signals, self.take_over(&mut state, examined)).await;
+        let before = match self.reset(&mut signals).await {
+            Ok(()) => interruptible(&mut signals, self.take_over(&mut state, examined)).await,
+            Err(failure) => Err(failure),
+        };
         // Cleanup cannot be interrupted, so that no process is left running with a claim.
         let mut workers = state.stop().await;
 
@@ -95,13 +98,25 @@ impl RealDrill<'_> {
         }
     }
 
+    /// Runs `--reset` in a term of its own. The Lease is released even after a signal.
+    async fn reset(&self, signals: &mut Signals) -> Result<(), String> {
+        let mut grants = self.lease().map(LeaseGrants::new);
+        let as_owner = grants.as_mut().map(|grants| grants as &mut dyn Grants);
+        let reset = async { self.stall.setup.reset(as_owner).await.map_err(explain) };
+        let result = interruptible(signals, reset).await;
+
+        if let Some(grants) = &mut grants {
+            grants.release().await;
+        }
+        result
+    }
+
     /// Runs the scenario until the resumed first copy exits or has run for `--work`.
     async fn take_over(
         &self,
         state: &mut DrillState,
         initial: &[ExaminedBoundary],
     ) -> Result<BeforeResumption, String> {
-        self.stall.setup.reset().await.map_err(explain)?;
         self.run_first_copy(state).await?;
 
         state.first.send(Signal::STOP);

@@ -16,7 +16,7 @@ pub mod text;
 mod timeline;
 mod trial;
 
-pub use plan::{Grants, Plan, Selection};
+pub use plan::{Plan, Selection};
 pub use report::{Outcome, PointReport, StallReport};
 pub use summary::conclusion;
 pub use sweep::{Progress, run};

@@ -1,9 +1,6 @@
 //! The inputs of a drill that stalls a worker at its messages.
 
-use std::{ffi::OsString, time::Duration};
-
-use fencedlock_store::worker_command::WorkerCommand;
-use futures::future::LocalBoxFuture;
+use std::time::Duration;
 
 use crate::{
     data::DataTest,
@@ -67,15 +64,6 @@ const fn mix(value: u64) -> u64 {
     let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     value ^ (value >> 31)
-}
-
-/// Acquires the lock on behalf of a worker that does not do so itself.
-pub trait Grants {
-    /// Ends the current ownership, begins the next, and adds its claim to the command.
-    fn next<'a>(
-        &'a mut self,
-        command: &'a [OsString],
-    ) -> LocalBoxFuture<'a, Result<WorkerCommand, String>>;
 }
 
 #[cfg(test)]

@@ -5,16 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_store::worker_command::WorkerCommand;
-
-use super::{
-    copy::WorkerCopy,
-    plan::{Grants, Plan},
-};
+use super::{copy::WorkerCopy, plan::Plan};
 use crate::{
     data::Observation,
-    inconclusive::{Inconclusive, Reason},
+    inconclusive::Inconclusive,
     relay::Aim,
+    setup::{Grants, with_claim},
 };
 
 pub(super) struct Stage<'a> {
@@ -47,7 +43,7 @@ impl<'a> Stage<'a> {
 
     /// Restores the data, and frees the lock in case the last copy has not released it.
     pub(super) async fn reset(&mut self) -> Result<(), Inconclusive> {
-        self.plan.setup.reset().await?;
+        self.plan.setup.reset(self.grants.as_deref_mut()).await?;
         self.free_lock().await
     }
 
@@ -65,16 +61,7 @@ impl<'a> Stage<'a> {
 
     pub(super) async fn start_copy(&mut self, aim: Aim) -> Result<WorkerCopy, Inconclusive> {
         let arguments = &self.plan.setup.command;
-        let command = match &mut self.grants {
-            Some(grants) => grants
-                .next(arguments)
-                .await
-                .map_err(|problem| Inconclusive::new(Reason::NoTakeover, problem))?,
-            None => WorkerCommand {
-                arguments: arguments.clone(),
-                ..WorkerCommand::default()
-            },
-        };
+        let command = with_claim(arguments, self.grants.as_deref_mut()).await?;
         WorkerCopy::start(self.plan, command, aim).await
     }
 

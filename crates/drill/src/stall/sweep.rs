@@ -12,7 +12,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use super::{
     calibration::{Calibration, calibrate},
     judge::{self, Points},
-    plan::{Grants, Plan, Selection},
+    plan::{Plan, Selection},
     report::{Data, Failure, Outcome, PointReport, StallReport, Takeover, VERSION},
     stage::Stage,
     summary, timeline,
@@ -21,6 +21,7 @@ use super::{
 use crate::{
     data::{DataResult, DataTest},
     inconclusive::{Inconclusive, Reason},
+    setup::Grants,
 };
 
 /// A step that the drill begins or has completed.
