@@ -140,7 +140,7 @@ fn boundary_result(boundary: &Rehearsed, last_claim: Option<&str>) -> Markup {
                         ", and the slowest takeover on the canary " (format_micros(activation))
                     }
                     @if let Some(refused) = drill.refused {
-                        ". Writes of real workers refused since the guard was installed: " (refused)
+                        ". Writes of real workers refused, or counted in mode Observe, since the guard was installed: " (refused)
                     }
                 }
                 @if let Some(claim) = last_claim { ". Last claim: " (claim) }

@@ -156,7 +156,7 @@ fn boundary_details(boundary: &Rehearsed) -> String {
         if let Some(refused) = drill.refused {
             let _ = writeln!(
                 text,
-                "  Writes of real workers refused since the guard was installed: {refused}"
+                "  Writes of real workers refused, or counted in mode Observe, since the guard was installed: {refused}"
             );
         }
     }
