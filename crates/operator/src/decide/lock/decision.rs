@@ -1,13 +1,7 @@
 //! Computes a lock's next status, the boundaries to activate and the Events to write from its observed state.
 //! Pure: no client, no clock. The rules are in [`fencedlock_core::epoch`] and [`fencedlock_rules`].
 //!
-//! Start with [`decide`]. Each of its steps has a module.
-
-mod assessment;
-mod epochs;
-mod progress;
-mod reads;
-mod status;
+//! Start with [`decide`].
 
 use fencedlock_core::{
     api::{FencedLockStatus, LockAdditions},
@@ -20,21 +14,19 @@ use k8s_openapi::{
     jiff::{SignedDuration, Timestamp},
 };
 
-use self::{
+use super::{
     assessment::{assess, coordinator},
     epochs::plan_epochs,
     progress::{obsolete_activations, plan_activations},
-    reads::required_read,
+    reads::{RequiredRead, required_read},
     status::{findings, next_additions, next_status},
 };
-use super::{
+use crate::decide::{
     activations::{fences_to_raise, next_restart_drain_end},
     closing,
     events::{EventDraft, NewTerm, lock_events},
     observed::{LockContext, LockSnapshot, holder, lease},
 };
-
-pub use self::reads::RequiredRead;
 
 /// The next status and follow-up actions for one lock.
 #[derive(Clone, Debug)]
