@@ -146,7 +146,7 @@ impl internal::Backends for ForeignBackends {
             .map(for_operator)
     }
 
-    fn reader(&self, boundary: &WriteBoundary) -> Option<Arc<dyn internal::Backend>> {
+    fn reader(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn internal::Backend>> {
         self.0.backend(boundary).map(for_operator)
     }
 
@@ -346,7 +346,7 @@ impl Backends for MemoryBackends {
     fn backend(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
         Some(listed(
             boundary,
-            internal::Backends::reader(self, boundary)?,
+            internal::Backends::reader(self, &boundary.clone().into())?,
         ))
     }
 }

@@ -216,7 +216,7 @@ mod tests {
         boundary.metadata.namespace = Some("n".to_owned());
         let memory = MemoryBackends::default();
         let mut backends = BuiltInBackends::new(client_without_cluster());
-        assert!(backends.reader(&boundary).is_none());
+        assert!(backends.reader(&boundary.clone().into()).is_none());
 
         backends
             .stores

@@ -260,9 +260,9 @@ pub trait Backends: Send + Sync + fmt::Debug {
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>>;
 
-    /// Returns a backend for calls that change nothing, and so need only the plain spec.
-    fn reader(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
-        self.backend(&boundary.clone().into(), None)
+    /// Returns a backend for calls that change nothing, and so do not need the lock.
+    fn reader(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn Backend>> {
+        self.backend(boundary, None)
     }
 
     /// Returns the backend for [`Backend::open`]. It keeps the login that the boundary's other backends last used,

@@ -199,7 +199,7 @@ fn state(
 
 /// The evidence for the lock's verdict. The proof of a ServiceAccount boundary counts only while its status
 /// contains one, because another replica may have withdrawn it.
-fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
+fn evidence_for_lock(shard: &Shard, boundary: &Extended<WriteBoundary>) -> Evidence {
     let mut evidence = evidence(shard, boundary, Timestamp::now());
     if let Evidence::Seen(seen) = &mut evidence
         && boundary.spec.fenced_account().is_some()
@@ -211,7 +211,7 @@ fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
 }
 
 /// The evidence from the boundary's proofs, its coverage check, and what is remembered about its standbys.
-pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) -> Evidence {
+pub(crate) fn evidence(shard: &Shard, boundary: &Extended<WriteBoundary>, now: Timestamp) -> Evidence {
     let Some(backend) = shard.backends.reader(boundary) else {
         return Evidence::NotImplemented;
     };
