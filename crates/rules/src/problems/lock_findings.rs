@@ -83,12 +83,9 @@ impl LockFindings {
         }
     }
 
-    /// Changes the reason `BoundaryUnreadable` to `Forbidden`, because the operator may not list the boundaries.
-    pub fn report_refused_list(&mut self) {
-        for problem in self.of_verdict.iter_mut().chain(&mut self.of_epoch) {
-            if problem.reason == reason::BOUNDARY_UNREADABLE {
-                reason::FORBIDDEN.clone_into(&mut problem.reason);
-            }
-        }
+    /// The reasons that can be about unreadable boundaries.
+    pub fn reasons_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let problems = self.of_verdict.iter_mut().chain(&mut self.of_epoch);
+        problems.map(|problem| &mut problem.reason)
     }
 }

@@ -76,7 +76,8 @@ pub(super) fn next_status(
     };
 
     if observed.is_list_refused {
-        report_refused_list(&mut status);
+        let of_conditions = status.conditions.iter_mut().map(|found| &mut found.reason);
+        report_refused_list(of_conditions.chain(&mut status.reason));
     }
     if before.fenced.is_some() || status != *before {
         // The field alone must not trigger a write, because an older CRD prunes it.
@@ -170,7 +171,7 @@ pub(super) fn findings(
     let facts = lock_facts(observed, epochs, activations, assessment);
     let mut findings = LockFindings::new(&facts, &assessment.fencing, &assessment.health);
     if observed.is_list_refused {
-        findings.report_refused_list();
+        report_refused_list(findings.reasons_mut());
     }
     findings
 }
@@ -212,13 +213,10 @@ fn lock_facts<'a>(
     }
 }
 
-/// Changes the reason `BoundaryUnreadable` to `Forbidden`. The rules do not know why the boundaries are unreadable.
-fn report_refused_list(status: &mut FencedLockStatus) {
-    let of_conditions = status
-        .conditions
-        .iter_mut()
-        .map(|condition| &mut condition.reason);
-    for reported in of_conditions.chain(&mut status.reason) {
+/// Changes the reason `BoundaryUnreadable` to `Forbidden`. The rules cannot, because their inputs are released types
+/// that do not say why the boundaries are unreadable.
+fn report_refused_list<'a>(reasons: impl Iterator<Item = &'a mut String>) {
+    for reported in reasons {
         if reported == reason::BOUNDARY_UNREADABLE {
             reason::FORBIDDEN.clone_into(reported);
         }
