@@ -51,7 +51,7 @@ impl BoundaryEntry {
     }
 
     /// The boundary's name, object and evidence, if it exists and refers to this lock.
-    pub(crate) fn present(&self) -> Option<(&str, &WriteBoundary, &Evidence)> {
+    pub(crate) fn present(&self) -> Option<(&str, &Extended<WriteBoundary>, &Evidence)> {
         let BoundaryEntryState::Present {
             object, evidence, ..
         } = &self.state

@@ -211,7 +211,11 @@ fn evidence_for_lock(shard: &Shard, boundary: &Extended<WriteBoundary>) -> Evide
 }
 
 /// The evidence from the boundary's proofs, its coverage check, and what is remembered about its standbys.
-pub(crate) fn evidence(shard: &Shard, boundary: &Extended<WriteBoundary>, now: Timestamp) -> Evidence {
+pub(crate) fn evidence(
+    shard: &Shard,
+    boundary: &Extended<WriteBoundary>,
+    now: Timestamp,
+) -> Evidence {
     let Some(backend) = shard.backends.reader(boundary) else {
         return Evidence::NotImplemented;
     };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fencedlock_core::api::{
-    Problem, ProblemExt, WriteBoundary, conditions::reason, kinds::WriteBoundarySpecExt,
+    Extended, Problem, ProblemExt, WriteBoundary, conditions::reason, kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
     SetupFault, evidence::LockState, problems, problems::predicted::StoreReading,
@@ -145,12 +145,11 @@ pub(super) fn of_boundaries(
     key: &ObjectKey,
     observed: &LockSnapshot,
 ) -> Vec<Problem> {
-    let present = observed
+    let inherited = observed
         .boundaries
         .iter()
-        .filter_map(BoundaryEntry::present);
-    let inherited =
-        present.flat_map(|(name, boundary, _)| recorded_problems(shard, key, name, boundary));
+        .filter_map(BoundaryEntry::present)
+        .flat_map(|(_, boundary, _)| recorded_problems(boundary));
 
     let mistyped = observed
         .boundaries
@@ -160,13 +159,8 @@ pub(super) fn of_boundaries(
     mistyped.chain(inherited).collect()
 }
 
-/// The problems in the status of the lock's boundary `name`, unless that status is for an earlier generation.
-fn recorded_problems(
-    shard: &Shard,
-    lock: &ObjectKey,
-    name: &str,
-    boundary: &WriteBoundary,
-) -> Vec<Problem> {
+/// The problems in the boundary's status, unless that status is for an earlier generation.
+fn recorded_problems(boundary: &Extended<WriteBoundary>) -> Vec<Problem> {
     let generation = boundary
         .status
         .as_ref()
@@ -175,22 +169,7 @@ fn recorded_problems(
         return Vec::new();
     }
 
-    // Most boundaries have no problems, and need not be decompressed again.
-    let key = lock.sibling(name);
-    let has_problems = shard
-        .caches
-        .boundaries
-        .matches(&key, |summary| summary.has_problems);
-    let recorded = has_problems
-        .then(|| shard.caches.boundaries.additions(&key))
-        .flatten();
-
-    problems::current(
-        boundary,
-        recorded
-            .as_ref()
-            .map_or(&[], |additions| &additions.status.problems),
-    )
+    problems::current(boundary, &boundary.additions.status.problems)
 }
 
 /// The operator's user name. It is requested from the API server until one request succeeds.

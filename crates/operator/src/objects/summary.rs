@@ -105,7 +105,6 @@ pub(crate) struct BoundarySummary {
     pub(crate) type_: Option<BoundaryType>,
     pub(crate) verdict: Option<BoundaryVerdict>,
     pub(crate) is_unreachable: bool,
-    pub(crate) has_problems: bool,
     pub(crate) deletion_policy: Option<DeletionPolicy>,
     /// The expiry of the boundary's risk acceptance.
     pub(crate) accepted_until: Option<Timestamp>,
@@ -121,7 +120,6 @@ impl Summarise for WriteBoundary {
             is_unreachable: boundary
                 .and_then(|boundary| boundary.status.as_ref())
                 .is_some_and(|status| is_false(&status.conditions, on_boundary::REACHABLE)),
-            has_problems: !additions.status.problems.is_empty(),
             deletion_policy: additions.spec.deletion_policy,
             accepted_until: boundary
                 .and_then(|boundary| boundary.spec.risk_acceptance.as_ref())

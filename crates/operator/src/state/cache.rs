@@ -267,19 +267,13 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
 
     /// Like [`Self::get`], without parsing the additions.
     pub(crate) fn object(&self, key: &ObjectKey) -> Option<Result<K, Malformed>> {
-        self.parse_part(key)
+        self.parse_well_formed(key)
             .map(Ok)
             .or_else(|| Some(self.get(key)?.object))
     }
 
-    /// Like [`Self::get`], for the additions alone.
-    pub(crate) fn additions(&self, key: &ObjectKey) -> Option<K::Additions> {
-        self.parse_part(key)
-            .or_else(|| Some(self.get(key)?.additions))
-    }
-
-    /// Parses some fields of an object, unless any of its fields is malformed.
-    fn parse_part<T: DeserializeOwned>(&self, key: &ObjectKey) -> Option<T> {
+    /// Parses the object without its additions. `None` if any field is malformed, even one of the additions.
+    fn parse_well_formed(&self, key: &ObjectKey) -> Option<K> {
         let text = self
             .inner
             .lock()
@@ -326,7 +320,13 @@ mod tests {
             let key = cache.put(&lock("a", &json!({"status": status})), false);
             assert_eq!(cache.object(&key).unwrap().is_ok(), is_valid, "{status}");
             assert_eq!(
-                cache.additions(&key).unwrap().status.holder_name.is_some(),
+                cache
+                    .get(&key)
+                    .unwrap()
+                    .additions
+                    .status
+                    .holder_name
+                    .is_some(),
                 is_valid,
                 "{status}"
             );

@@ -128,6 +128,7 @@ fn health_conditions(
         .boundaries
         .iter()
         .filter_map(BoundaryEntry::present)
+        .map(|(name, boundary, evidence)| (name, &**boundary, evidence))
         .collect();
 
     let mut health = health::of_lock(&present);
