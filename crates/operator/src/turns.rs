@@ -386,6 +386,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_single_change_does_not_wait_for_a_takeover() {
+        let mut turns = waiting(&[("red", Change, 500), ("green", Change, 1)]);
+        let mut takeovers = RecentTakeovers::default();
+        takeovers.record("blue", Instant::now());
+        assert_eq!(
+            start_all(&mut turns, &takeovers, false),
+            ["red/Change0", "green/Change0"]
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn changes_yield_to_a_takeover_in_another_namespace() {
         for (namespaces, age, expected) in [
             (&["red"][..], Duration::ZERO, 8),
