@@ -15,6 +15,10 @@ use super::objects::key::ObjectKey;
 const PACE: Duration = Duration::from_millis(50);
 /// The time after a step of a takeover during which its next step is expected.
 const TAKEOVER_STEP: Duration = Duration::from_millis(500);
+/// The time after the start of a takeover during which the backlogs of other namespaces wait. Most takeovers end within it.
+const PAUSE: Duration = Duration::from_millis(150);
+/// The least time between the starts of two pauses, so that constant takeovers leave the backlogs most of the time.
+const PAUSE_INTERVAL: Duration = Duration::from_millis(750);
 
 /// Why an object is reconciled, the most urgent reason first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +36,7 @@ pub(super) enum Lane {
 pub(super) struct RecentTakeovers {
     /// The last two namespaces with a step of a takeover, the latest first.
     steps: [Option<(Box<str>, Instant)>; 2],
+    paused_at: Option<Instant>,
 }
 
 impl RecentTakeovers {
@@ -43,6 +48,10 @@ impl RecentTakeovers {
             self.steps.swap(0, 1);
         }
         self.steps[0] = Some((namespace.into(), now));
+
+        if self.paused_at.is_none_or(|at| at + PAUSE_INTERVAL <= now) {
+            self.paused_at = Some(now);
+        }
     }
 
     /// Whether a takeover in another namespace has had a step so recently that its next one is expected.
@@ -74,11 +83,15 @@ impl Tenant {
     ) -> Option<Instant> {
         let must_yield = lane != Lane::Takeover && takeovers.is_any_outside(namespace, now);
         let is_slowed = lane == Lane::Retry || must_yield && self.running > 0;
+        let pause_end = takeovers
+            .paused_at
+            .filter(|_| must_yield)
+            .map(|at| at + PAUSE);
 
         // A namespace that was idle has no last start, so a single event never waits.
         self.last_start[lane as usize]
-            .map(|at| at + PACE)
-            .filter(|at| is_slowed && *at > now)
+            .and_then(|at| pause_end.max(is_slowed.then(|| at + PACE)))
+            .filter(|at| *at > now)
     }
 }
 
@@ -378,22 +391,21 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_backlog_that_yields_keeps_one_reconcile_running() {
-        let mut turns = waiting(&[("red", Change, 500)]);
-        let mut takeovers = RecentTakeovers::default();
-        takeovers.record("blue", Instant::now());
-        assert_eq!(start_all(&mut turns, &takeovers, true).len(), 500);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_single_change_does_not_wait_for_a_takeover() {
+    async fn a_takeover_pauses_a_backlog_but_no_single_change_and_not_constantly() {
         let mut turns = waiting(&[("red", Change, 500), ("green", Change, 1)]);
         let mut takeovers = RecentTakeovers::default();
         takeovers.record("blue", Instant::now());
         assert_eq!(
-            start_all(&mut turns, &takeovers, false),
+            start_all(&mut turns, &takeovers, true),
             ["red/Change0", "green/Change0"]
         );
+        assert_eq!(
+            turns.pop(16, &takeovers, Instant::now()),
+            Err(Some(Instant::now() + PAUSE))
+        );
+        tokio::time::advance(PAUSE).await;
+        takeovers.record("blue", Instant::now());
+        assert_eq!(start_all(&mut turns, &takeovers, true).len(), 499);
     }
 
     #[tokio::test(start_paused = true)]
