@@ -13,7 +13,7 @@ from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.unreleased, pytest.mark.since_92b3672]
 MAX_STATEMENTS = 16
-# The integrations that need more, each with its own limit.
+# The integrations that need more, each with its own limit. That limit also applies to the oldest version of its driver.
 MORE_STATEMENTS: dict[str, int] = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 46, "sqlalchemy-pymysql": 46, "sql-mysql": 19}
 
 
@@ -132,7 +132,8 @@ class TestOnMySql:
         assert sum(" items " in statement for statement in statements) == 4
         # On MySQL 8, Connector/J asks this before a write, also without the library.
         of_driver = "SELECT @@session.transaction_read_only" in statements
-        assert len(statements) <= MORE_STATEMENTS.get(access, MAX_STATEMENTS) + of_driver
+        limit = MORE_STATEMENTS.get(access.removesuffix("-oldest"), MAX_STATEMENTS)
+        assert len(statements) <= limit + of_driver
 
 
 class TestOnEveryServer:
