@@ -210,7 +210,8 @@ def test_a_late_flush_carries_the_claims_of_all_its_holds(worker: Session, run: 
 def test_a_hold_that_begins_with_a_setting_adds_its_claim(worker: Session, run: Run, setting: str) -> None:
     worker.ok("begin")
     first = hold(worker, run)
-    worker.ok("exec", "select 1")
+    # Without triggers, a transaction does not keep the claim of a hold that has only read and has ended cleanly.
+    worker.ok("exec", run.insert("first") if run.is_checked else "select 1")
     worker.ok("end")
     second = worker.ok("hold", "redis", REPORT, run.key + "2")
     worker.ok("exec", setting)
