@@ -198,6 +198,12 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
     assert play("jpa-begin jpa-load jpa-change hold requires-new end jpa-commit") == (False, [], ["changed", "work"])
     assert play("jpa-begin hold jpa-load end write jpa-commit") == (False, [], ["first", "unrelated"])
     assert play("jpa-begin jpa-load hold requires-new jpa-change end jpa-commit") == (True, [], ["changed", "work"])
+    assert play("jpa-begin jpa-load hold requires-new jpa-remove end jpa-commit") == (True, [], ["work"])
+    assert play("jpa-begin jpa-load jpa-load-tags hold requires-new end jpa-commit") == (False, [], ["first", "work"])
+    for change in ["jpa-add-tag", "jpa-change-tag", "jpa-replace-tags"]:
+        steps = f"jpa-begin jpa-load jpa-load-tags hold requires-new {change} end jpa-commit"
+        assert play(steps) == (True, [], ["first", "work"]), steps
+        assert play(steps, is_lost=True) == (False, ["jpa-commit"], ["first", "work"]), steps
     assert play("hold async end async-join") == (False, [], ["first", "follow-up"])
     for steps in ["jpa-begin hold jpa-load jpa-change end jpa-commit", "jpa-begin jpa-load hold jpa-change end jpa-commit"]:
         assert play(steps) == (True, [], ["changed"]), steps

@@ -4,17 +4,22 @@ import dev.fencedlock.spring.FencedLockAutoConfiguration;
 import dev.fencedlock.spring.FencedLockRegistry;
 import dev.fencedlock.spring.FencedRedisson;
 import io.micrometer.core.instrument.MeterRegistry;
+import jakarta.persistence.CollectionTable;
+import jakarta.persistence.ElementCollection;
+import jakarta.persistence.Embeddable;
 import jakarta.persistence.Entity;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityManagerFactory;
 import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.GenerationType;
 import jakarta.persistence.Id;
+import jakarta.persistence.JoinColumn;
 import jakarta.persistence.Table;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -171,6 +176,15 @@ public final class SpringWorker extends Worker {
         Integer id;
         String run;
         String note;
+        @ElementCollection
+        @CollectionTable(name = "item_tags", joinColumns = @JoinColumn(name = "item"))
+        List<Tag> tags = new ArrayList<>();
+    }
+
+    /** It has no {@code equals}, like many classes of applications. */
+    @Embeddable
+    public static class Tag {
+        String tag = "first";
     }
 
     private AnnotationConfigApplicationContext context;
@@ -260,6 +274,14 @@ public final class SpringWorker extends Worker {
             }
             case "jpa-load" -> (loaded = entities().find(Item.class, Integer.valueOf(words[1]))).note;
             case "jpa-change" -> loaded.note = words[1];
+            case "jpa-load-tags" -> loaded.tags.size();
+            case "jpa-add-tag" -> loaded.tags.add(new Tag());
+            case "jpa-change-tag" -> loaded.tags.get(0).tag = "changed";
+            case "jpa-replace-tags" -> (loaded.tags = new ArrayList<>()).size();
+            case "jpa-remove" -> {
+                entities().remove(loaded);
+                yield null;
+            }
             case "requires-new" -> requiresNew(words[1]);
             case "async" -> submit(words[1]);
             case "async-join" -> {
@@ -278,6 +300,7 @@ public final class SpringWorker extends Worker {
         var item = new Item();
         item.run = run;
         item.note = note;
+        item.tags.add(new Tag());
         new TransactionTemplate(transactions()).executeWithoutResult(status -> entities().persist(item));
         return item.id;
     }

@@ -6,7 +6,7 @@ import org.springframework.util.ClassUtils;
 final class PersistenceContexts {
     private PersistenceContexts() {}
 
-    /** {@code resource} is one of those that Spring binds to a thread. Only Hibernate 7 or later can tell, so any other provider may have changes. */
+    /** {@code resource} is one of those that Spring binds to a thread. Only Hibernate can tell, so any other provider may have changes. */
     static boolean hasChanges(Object resource) {
         var loader = resource.getClass().getClassLoader();
         var getter = ClassUtils.getMethodIfAvailable(resource.getClass(), "getEntityManager");
@@ -15,15 +15,14 @@ final class PersistenceContexts {
         }
 
         try {
-            // Before version 7, the question makes Hibernate cascade, call listeners and insert rows.
             var version = (String) ClassUtils.forName("org.hibernate.Version", loader).getMethod("getVersionString").invoke(null);
-            if (Integer.parseInt(version.split("\\.")[0]) < 7) {
-                return true;
-            }
+            var sessionType = ClassUtils.forName("org.hibernate.Session", loader);
+            var session = getter.getReturnType().getMethod("unwrap", Class.class).invoke(getter.invoke(resource), sessionType);
 
-            var session = ClassUtils.forName("org.hibernate.Session", loader);
-            var unwrap = getter.getReturnType().getMethod("unwrap", Class.class);
-            return (Boolean) session.getMethod("isDirty").invoke(unwrap.invoke(getter.invoke(resource), session));
+            if (Integer.parseInt(version.split("\\.")[0]) < 7) {
+                return new Hibernate6Changes(loader, session).exist();
+            }
+            return (Boolean) sessionType.getMethod("isDirty").invoke(session);
         } catch (ReflectiveOperationException | RuntimeException unknown) {
             return true;
         }
