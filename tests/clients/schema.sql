@@ -2,6 +2,7 @@
 create table items (id serial primary key, run text, note text, claim text default coalesce(current_setting('fencedlock.claim', true), ''));
 create index on items (run);
 create table item_tags (item int, tag text);
+create table item_parts (id serial primary key, item int, detail_of int);
 
 create table counters (run text primary key, n int);
 

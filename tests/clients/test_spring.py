@@ -199,11 +199,22 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
     assert play("jpa-begin hold jpa-load end write jpa-commit") == (False, [], ["first", "unrelated"])
     assert play("jpa-begin jpa-load hold requires-new jpa-change end jpa-commit") == (True, [], ["changed", "work"])
     assert play("jpa-begin jpa-load hold requires-new jpa-remove end jpa-commit") == (True, [], ["work"])
-    assert play("jpa-begin jpa-load jpa-load-tags hold requires-new end jpa-commit") == (False, [], ["first", "work"])
-    for change in ["jpa-add-tag", "jpa-change-tag", "jpa-replace-tags"]:
-        steps = f"jpa-begin jpa-load jpa-load-tags hold requires-new {change} end jpa-commit"
+    for before in ["jpa-load-tags", "jpa-drop-detail jpa-flush jpa-add-detail jpa-flush"]:
+        steps = f"jpa-begin jpa-load {before} hold requires-new end jpa-commit"
+        assert play(steps) == (False, [], ["first", "work"]), steps
+    for before, change in [
+        ("jpa-load-tags", "jpa-add-tag"),
+        ("jpa-load-tags", "jpa-change-tag"),
+        ("jpa-load-tags", "jpa-replace-tags"),
+        ("jpa-load-parts", "jpa-add-part"),
+        ("", "jpa-drop-detail"),
+        ("jpa-drop-detail jpa-flush", "jpa-add-detail"),
+    ]:
+        steps = f"jpa-begin jpa-load {before} hold requires-new {change} end jpa-commit"
         assert play(steps) == (True, [], ["first", "work"]), steps
         assert play(steps, is_lost=True) == (False, ["jpa-commit"], ["first", "work"]), steps
+    play("jpa-begin jpa-load jpa-load-parts parts-hashed hold requires-new end jpa-commit")
+    assert worker.ok("parts-hashed") == "0"
     assert play("hold async end async-join") == (False, [], ["first", "follow-up"])
     for steps in ["jpa-begin hold jpa-load jpa-change end jpa-commit", "jpa-begin jpa-load hold jpa-change end jpa-commit"]:
         assert play(steps) == (True, [], ["changed"]), steps

@@ -4,6 +4,7 @@ import dev.fencedlock.spring.FencedLockAutoConfiguration;
 import dev.fencedlock.spring.FencedLockRegistry;
 import dev.fencedlock.spring.FencedRedisson;
 import io.micrometer.core.instrument.MeterRegistry;
+import jakarta.persistence.CascadeType;
 import jakarta.persistence.CollectionTable;
 import jakarta.persistence.ElementCollection;
 import jakarta.persistence.Embeddable;
@@ -14,6 +15,9 @@ import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.GenerationType;
 import jakarta.persistence.Id;
 import jakarta.persistence.JoinColumn;
+import jakarta.persistence.ManyToOne;
+import jakarta.persistence.OneToMany;
+import jakarta.persistence.OneToOne;
 import jakarta.persistence.Table;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -28,6 +32,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import net.javacrumbs.shedlock.core.LockProvider;
@@ -164,7 +169,7 @@ public final class SpringWorker extends Worker {
     static class Everything {
         @Bean
         PersistenceManagedTypes entities() {
-            return PersistenceManagedTypes.of(Item.class.getName());
+            return PersistenceManagedTypes.of(Item.class.getName(), Part.class.getName());
         }
     }
 
@@ -179,6 +184,49 @@ public final class SpringWorker extends Worker {
         @ElementCollection
         @CollectionTable(name = "item_tags", joinColumns = @JoinColumn(name = "item"))
         List<Tag> tags = new ArrayList<>();
+        @OneToMany(mappedBy = "item", cascade = CascadeType.ALL)
+        List<Part> parts = new ArrayList<>();
+        @OneToOne(mappedBy = "detailOf", cascade = CascadeType.ALL, orphanRemoval = true)
+        Part detail;
+
+        void addPart() {
+            var part = new Part();
+            part.item = this;
+            parts.add(part);
+        }
+
+        void addDetail() {
+            detail = new Part();
+            detail.detailOf = this;
+        }
+    }
+
+    @Entity
+    @Table(name = "item_parts")
+    public static class Part {
+        /** An application's {@code hashCode} may load associations, so the starter must not call it. */
+        static final AtomicInteger HASHED = new AtomicInteger();
+
+        @Id
+        @GeneratedValue(strategy = GenerationType.IDENTITY)
+        Integer id;
+        @ManyToOne
+        @JoinColumn(name = "item")
+        Item item;
+        @OneToOne
+        @JoinColumn(name = "detail_of")
+        Item detailOf;
+
+        @Override
+        public int hashCode() {
+            HASHED.incrementAndGet();
+            return System.identityHashCode(this);
+        }
+
+        @Override
+        public boolean equals(Object other) {
+            return this == other;
+        }
     }
 
     /** It has no {@code equals}, like many classes of applications. */
@@ -278,6 +326,21 @@ public final class SpringWorker extends Worker {
             case "jpa-add-tag" -> loaded.tags.add(new Tag());
             case "jpa-change-tag" -> loaded.tags.get(0).tag = "changed";
             case "jpa-replace-tags" -> (loaded.tags = new ArrayList<>()).size();
+            case "jpa-load-parts" -> loaded.parts.size();
+            case "parts-hashed" -> Part.HASHED.getAndSet(0);
+            case "jpa-add-part" -> {
+                loaded.addPart();
+                yield null;
+            }
+            case "jpa-add-detail" -> {
+                loaded.addDetail();
+                yield null;
+            }
+            case "jpa-drop-detail" -> loaded.detail = null;
+            case "jpa-flush" -> {
+                entities().flush();
+                yield null;
+            }
             case "jpa-remove" -> {
                 entities().remove(loaded);
                 yield null;
@@ -301,6 +364,8 @@ public final class SpringWorker extends Worker {
         item.run = run;
         item.note = note;
         item.tags.add(new Tag());
+        item.addPart();
+        item.addDetail();
         new TransactionTemplate(transactions()).executeWithoutResult(status -> entities().persist(item));
         return item.id;
     }

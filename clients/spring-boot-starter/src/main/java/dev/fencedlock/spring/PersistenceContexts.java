@@ -15,14 +15,9 @@ final class PersistenceContexts {
         }
 
         try {
-            var version = (String) ClassUtils.forName("org.hibernate.Version", loader).getMethod("getVersionString").invoke(null);
             var sessionType = ClassUtils.forName("org.hibernate.Session", loader);
             var session = getter.getReturnType().getMethod("unwrap", Class.class).invoke(getter.invoke(resource), sessionType);
-
-            if (Integer.parseInt(version.split("\\.")[0]) < 7) {
-                return new Hibernate6Changes(loader, session).exist();
-            }
-            return (Boolean) sessionType.getMethod("isDirty").invoke(session);
+            return new HibernateChanges(loader, session).exist();
         } catch (ReflectiveOperationException | RuntimeException unknown) {
             return true;
         }

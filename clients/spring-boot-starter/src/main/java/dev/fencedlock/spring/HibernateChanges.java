@@ -1,0 +1,150 @@
+package dev.fencedlock.spring;
+
+import java.lang.reflect.Method;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.springframework.util.ClassUtils;
+
+/** Finds out whether a Hibernate session has unflushed changes. It changes nothing in the session, and sends no statement. */
+final class HibernateChanges {
+    private final ClassLoader loader;
+    private final Object session;
+    private final Object context;
+
+    HibernateChanges(ClassLoader loader, Object session) throws ReflectiveOperationException {
+        this.loader = loader;
+        this.session = session;
+        context = method("engine.spi.SessionImplementor", "getPersistenceContextInternal").invoke(session);
+    }
+
+    boolean exist() throws ReflectiveOperationException {
+        return isDirty() || hasOneToOneCascade();
+    }
+
+    private boolean isDirty() throws ReflectiveOperationException {
+        var version = (String) method("Version", "getVersionString").invoke(null);
+        if (Integer.parseInt(version.split("\\.")[0]) >= 7) {
+            return (Boolean) method("Session", "isDirty").invoke(session);
+        }
+
+        // Before version 7, Session.isDirty cascades, calls listeners and inserts rows.
+        return hasQueuedActions() || hasChangedEntity() || hasChangedCollection();
+    }
+
+    /** The queue has the insertions and deletions. */
+    private boolean hasQueuedActions() throws ReflectiveOperationException {
+        var queue = method("engine.spi.SessionImplementor", "getActionQueue").invoke(session);
+        return (Boolean) method("engine.spi.ActionQueue", "hasAnyQueuedActions").invoke(queue);
+    }
+
+    private boolean hasChangedEntity() throws ReflectiveOperationException {
+        var sessionType = type("engine.spi.SharedSessionContractImplementor");
+        var findDirty = method("persister.entity.EntityPersister", "findDirty", Object[].class, Object[].class, Object.class, sessionType);
+
+        for (var state : modifiableEntities()) {
+            // A reattached entity has no loaded state, and is always written.
+            if (state.loaded() == null || findDirty.invoke(state.persister(), state.current(), state.loaded(), state.entity(), session) != null) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private boolean hasChangedCollection() throws ReflectiveOperationException {
+        var collections = (Map<?, ?>) method("engine.spi.PersistenceContext", "getCollectionEntries").invoke(context);
+        if (collections == null) {
+            return false;
+        }
+
+        var getLoadedPersister = method("engine.spi.CollectionEntry", "getLoadedPersister");
+        var isMutable = method("persister.collection.CollectionPersister", "isMutable");
+        var getElementType = method("persister.collection.CollectionPersister", "getElementType");
+        var isTypeMutable = method("type.Type", "isMutable");
+        var isDirty = method("collection.spi.PersistentCollection", "isDirty");
+        var wasInitialized = method("collection.spi.PersistentCollection", "wasInitialized");
+        var isDirectlyAccessible = method("collection.spi.PersistentCollection", "isDirectlyAccessible");
+        var equalsSnapshot = method("collection.spi.PersistentCollection", "equalsSnapshot", type("persister.collection.CollectionPersister"));
+
+        for (var managed : collections.entrySet()) {
+            Object collection = managed.getKey();
+            Object persister = getLoadedPersister.invoke(managed.getValue());
+            // A collection without a persister has not been stored yet.
+            if (persister == null || (Boolean) isDirty.invoke(collection)) {
+                return true;
+            }
+
+            // A change inside an element, or through the application's own reference, does not mark the collection. Other collections are not
+            // compared, because that calls the hashCode of their entities, which may load more.
+            boolean hasSnapshot = (Boolean) wasInitialized.invoke(collection) && (Boolean) isMutable.invoke(persister);
+            boolean mayChangeUnmarked = (Boolean) isDirectlyAccessible.invoke(collection) || (Boolean) isTypeMutable.invoke(getElementType.invoke(persister));
+            if (hasSnapshot && mayChangeUnmarked && !(Boolean) equalsSnapshot.invoke(collection, persister)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /** A one-to-one association without a column of its own never makes its entity dirty. The flush still inserts a new target and deletes an orphan. */
+    private boolean hasOneToOneCascade() throws ReflectiveOperationException {
+        var oneToOne = type("type.OneToOneType");
+        var getPropertyTypes = method("persister.entity.EntityPersister", "getPropertyTypes");
+        var getCascadeStyles = method("persister.entity.EntityPersister", "getPropertyCascadeStyles");
+        var hasOrphanDelete = method("engine.spi.CascadeStyle", "hasOrphanDelete");
+
+        for (var state : modifiableEntities()) {
+            var types = (Object[]) getPropertyTypes.invoke(state.persister());
+            var cascades = (Object[]) getCascadeStyles.invoke(state.persister());
+
+            for (int property = 0; property < types.length; property++) {
+                Object target = state.current()[property];
+                Object formerTarget = state.loaded() == null ? null : state.loaded()[property];
+                if (!oneToOne.isInstance(types[property]) || target == formerTarget) {
+                    continue;
+                }
+
+                // A flush does not update the loaded state of such a property, so a difference alone may have been flushed already.
+                boolean inserts = target != null && !isManaged(target);
+                boolean deletes = formerTarget != null && isManaged(formerTarget) && (Boolean) hasOrphanDelete.invoke(cascades[property]);
+                if (inserts || deletes) {
+                    return true;
+                }
+            }
+        }
+        return false;
+    }
+
+    private boolean isManaged(Object entity) throws ReflectiveOperationException {
+        return type("proxy.HibernateProxy").isInstance(entity)
+                || (Boolean) method("engine.spi.PersistenceContext", "isEntryFor", Object.class).invoke(context, entity);
+    }
+
+    /** The values of an entity's properties: now, and when it was loaded or last written. */
+    private record EntityState(Object entity, Object persister, Object[] current, Object[] loaded) {}
+
+    private List<EntityState> modifiableEntities() throws ReflectiveOperationException {
+        var requiresDirtyCheck = method("engine.spi.EntityEntry", "requiresDirtyCheck", Object.class);
+        var getLoadedState = method("engine.spi.EntityEntry", "getLoadedState");
+        var getPersister = method("engine.spi.EntityEntry", "getPersister");
+        var getValues = method("persister.entity.EntityPersister", "getValues", Object.class);
+
+        var states = new ArrayList<EntityState>();
+        for (var managed : (Map.Entry<?, ?>[]) method("engine.spi.PersistenceContext", "reentrantSafeEntityEntries").invoke(context)) {
+            Object entity = managed.getKey();
+            Object entry = managed.getValue();
+            if ((Boolean) requiresDirtyCheck.invoke(entry, entity)) {
+                Object persister = getPersister.invoke(entry);
+                states.add(new EntityState(entity, persister, (Object[]) getValues.invoke(persister, entity), (Object[]) getLoadedState.invoke(entry)));
+            }
+        }
+        return states;
+    }
+
+    private Method method(String type, String name, Class<?>... parameters) throws ReflectiveOperationException {
+        return type(type).getMethod(name, parameters);
+    }
+
+    private Class<?> type(String name) throws ClassNotFoundException {
+        return ClassUtils.forName("org.hibernate." + name, loader);
+    }
+}
