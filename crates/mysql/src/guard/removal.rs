@@ -75,10 +75,15 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         checked::delete_mode(&template.canary()),
         activate::close_statement(template),
         format!("update {SCHEMA}.guards set is_removed = true, record = null where id = {key}"),
+        // A take locks the fence, and then writes its spare epochs in another order than this deletion reads them. Without
+        // the lock on the fence, the two can deadlock.
+        "start transaction".to_owned(),
+        format!("select epoch from {SCHEMA}.fences where guard = {key} for update"),
         format!(
             "delete from {SCHEMA}.{SPARE_EPOCHS} where nonce in (select nonce from {SCHEMA}.guards where id in ({key}, \
              {canary}))"
         ),
+        "commit".to_owned(),
         format!("delete from {SCHEMA}.guards where id = {canary}"),
         format!("delete from {SCHEMA}.fences where guard = {canary}"),
         format!("delete from {SCHEMA}.key_fences where guard in ({key}, {canary})"),

@@ -201,6 +201,59 @@ async fn a_take_that_a_recovery_has_overtaken_gets_no_claim() {
     assert_eq!(write_after_recovery(&[PAUSE, floor_is_read_once]).await, OK);
 }
 
+/// A take that wrote spare epochs meanwhile could deadlock with the removal.
+#[tokio::test]
+async fn a_removal_locks_the_counter_while_it_deletes_the_spare_epochs() {
+    let server = Server::new();
+    installed(&server, &[]).await;
+    let guard = server.sql(&format!(
+        "select g.id from fencedlock.guards g where {OF_LOCK}"
+    ));
+    let nonce = server.sql(&format!(
+        "select g.nonce from fencedlock.guards g where {OF_LOCK}"
+    ));
+    server.sql(&format!(
+        "insert into fencedlock.spare_epochs values ('{nonce}', 0, 0), ('{nonce}', 63, 0)"
+    ));
+
+    // This stops the deletion after the first seat. The command gives up after a second, so it is repeated.
+    let seat =
+        |number| format!("fencedlock.spare_epochs where nonce = '{nonce}' and seat = {number}");
+    let mut blocker = server.session("admin").await;
+    blocker
+        .text(&format!(
+            "start transaction; select epoch from {} for update",
+            seat(63)
+        ))
+        .await;
+    let url = server.url("admin");
+    let remove = move || Server::guard_command(&url, &["remove", "db", "-n", "team"]);
+    let removal = tokio::task::spawn_blocking(move || (0..100).any(|_| remove().is_ok()));
+
+    let counter = format!("fencedlock.fences where guard = '{guard}'");
+    let free_rows = format!(
+        "start transaction; select count(*) into @counters from {counter} for update skip locked; select count(*) into \
+         @seats from {} for update skip locked; commit; select concat('seats: ', @seats, ', counters: ', @counters)",
+        seat(0)
+    );
+    let observed = RefCell::new(String::new());
+    eventually("the deletion of the first seat", async || {
+        observed.replace(server.sql(&free_rows));
+        observed.borrow().starts_with("seats: 0")
+    })
+    .await;
+    blocker.text("rollback").await;
+
+    assert!(removal.await.unwrap());
+    assert_eq!(observed.into_inner(), "seats: 0, counters: 0");
+    assert_eq!(
+        server.sql(&format!(
+            "select count(*) from fencedlock.spare_epochs where nonce = '{nonce}'"
+        )),
+        "0"
+    );
+}
+
 /// Eight workers with a key each take and write, while commits are slow.
 struct Traffic<'a> {
     server: &'a Server,
