@@ -472,8 +472,12 @@ mod extended {
         open.text(&format!("start transaction; {INSERT}")).await;
         let waiting =
             "select count(*) from information_schema.processlist where state like '%metadata lock'";
+        // Each attempt waits for only a second, which a busy machine can miss.
+        let installation = eventually("an installation", async || {
+            dying.activate_now(&owner(1)).await
+        });
         tokio::select! {
-            outcome = activate(&dying, 1) => panic!("{outcome:?}"),
+            outcome = installation => panic!("{outcome:?}"),
             _ = eventually("the installation to wait", async || server.sql(waiting).trim() == "1") => proxy.drop_silently(),
         }
         open.text("rollback").await;
