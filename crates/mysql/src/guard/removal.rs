@@ -13,7 +13,7 @@ use super::{
 };
 use crate::connection::{
     error::Result,
-    quote::{QualifiedName, list},
+    quote::{QualifiedName, list, literal},
     session::Session,
 };
 
@@ -75,15 +75,9 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         checked::delete_mode(&template.canary()),
         activate::close_statement(template),
         format!("update {SCHEMA}.guards set is_removed = true, record = null where id = {key}"),
-        // A take locks the fence, and then writes its spare epochs in another order than this deletion reads them. Without
-        // the lock on the fence, the two can deadlock.
-        "start transaction".to_owned(),
-        format!("select epoch from {SCHEMA}.fences where guard = {key} for update"),
-        format!(
-            "delete from {SCHEMA}.{SPARE_EPOCHS} where nonce in (select nonce from {SCHEMA}.guards where id in ({key}, \
-             {canary}))"
-        ),
-        "commit".to_owned(),
+    ];
+    statements.extend(spare_epoch_deletions(session, template).await?);
+    statements.extend([
         format!("delete from {SCHEMA}.guards where id = {canary}"),
         format!("delete from {SCHEMA}.fences where guard = {canary}"),
         format!("delete from {SCHEMA}.key_fences where guard in ({key}, {canary})"),
@@ -95,7 +89,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
             "drop table if exists {}",
             list(tables.iter().map(QualifiedName::quoted))
         ),
-    ];
+    ]);
 
     let sql = format!(
         "select routine_type, routine_name from information_schema.routines where routine_schema = '{SCHEMA}' and {}",
@@ -110,6 +104,28 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         tables: own.iter().map(|trigger| trigger.table.clone()).collect(),
         had_transactions,
     })
+}
+
+/// The statements that delete the spare epochs of a guard and its canary.
+///
+/// A take writes its spare epochs in another order than a deletion reads them, so the two could deadlock. The lock on
+/// the fence keeps this guard's takes out. Each nonce is a literal, because a subquery would scan the rows of all guards.
+async fn spare_epoch_deletions(session: &mut Session, template: &Template) -> Result<Vec<String>> {
+    let (key, canary) = (template.key(), template.canary().key());
+    let nonces = format!("select nonce from {SCHEMA}.guards where id in ({key}, {canary})");
+
+    let mut statements = vec![
+        "start transaction".to_owned(),
+        format!("select epoch from {SCHEMA}.fences where guard = {key} for update"),
+    ];
+    for row in unless_missing(session.query(&nonces).await)? {
+        let nonce = literal(&row.text(0));
+        statements.push(format!(
+            "delete from {SCHEMA}.{SPARE_EPOCHS} where nonce = {nonce}"
+        ));
+    }
+    statements.push("commit".to_owned());
+    Ok(statements)
 }
 
 /// Deletes the rows of a removed guard, and returns the highest epoch that it had.

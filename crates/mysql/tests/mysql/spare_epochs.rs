@@ -254,6 +254,29 @@ async fn a_removal_locks_the_counter_while_it_deletes_the_spare_epochs() {
     );
 }
 
+#[tokio::test]
+async fn a_removal_does_not_wait_for_the_spare_epochs_of_another_guard() {
+    let server = Server::new();
+    installed(&server, &[]).await;
+    let other = "z".repeat(36);
+    server.sql(&format!(
+        "insert into fencedlock.spare_epochs select g.nonce, 1, 1 from fencedlock.guards g where {OF_LOCK}; insert into \
+         fencedlock.spare_epochs values ('{other}', 0, 0), ('{other}', 5, 0)"
+    ));
+
+    let mut take = server.session("admin").await;
+    take.text(&format!(
+        "start transaction; update fencedlock.spare_epochs set epoch = 5 where nonce = '{other}' and seat = 5"
+    ))
+    .await;
+    Server::guard_command(&server.url("admin"), &["remove", "db", "-n", "team"]).unwrap();
+
+    assert_eq!(
+        server.sql("select count(*) from fencedlock.spare_epochs"),
+        "2"
+    );
+}
+
 /// Eight workers with a key each take and write, while commits are slow.
 struct Traffic<'a> {
     server: &'a Server,
