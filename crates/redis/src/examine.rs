@@ -353,6 +353,8 @@ impl Redis {
         examination.last_refused = last;
 
         let lockout = Lockout::find(&denials, &users.restricted, &self.names, &self.spec.keys);
+        // The status will show this result, so the next poll must be compared with it.
+        self.polled.update_lockout(lockout.as_ref());
         examination
             .findings
             .extend(lockout.map(|lockout| lockout.problem().into()));

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    mem::discriminant,
     time::{Duration, Instant},
 };
 
@@ -29,8 +28,6 @@ struct LastPoll {
     epoch: u64,
     /// The last digest of the other nodes.
     other_nodes: Option<u64>,
-    /// The lock-out in the last log of denials.
-    lockout: Option<Lockout>,
 }
 
 impl Redis {
@@ -195,6 +192,18 @@ impl Redis {
         }
     }
 
+    /// Stores the snapshot's lock-out, and returns whether it has changed. Not every snapshot has the log of denials.
+    fn update_lockout(&self, Snapshot { server, .. }: &Snapshot) -> bool {
+        match &server.denials {
+            Some(denials) if self.mode == GuardMode::Enforce => {
+                let users = &server.users.restricted;
+                let lockout = Lockout::find(denials, users, &self.names, &self.spec.keys);
+                self.polled.update_lockout(lockout.as_ref())
+            }
+            _ => false,
+        }
+    }
+
     /// Compares a snapshot with the last one. After a takeover, retries the nodes that the activation could
     /// not reach.
     async fn needs_examination(
@@ -206,32 +215,19 @@ impl Redis {
         let epoch = snapshot.fence.epoch;
         let nodes = snapshot.server.nodes.clone();
         let other_nodes = self.digest_of_other_nodes(snapshot).or(last.other_nodes);
-        let lockout = match &snapshot.server.denials {
-            Some(denials) if self.mode == GuardMode::Enforce => Lockout::find(
-                denials,
-                &snapshot.server.users.restricted,
-                &self.names,
-                &self.spec.keys,
-            ),
-            _ => last.lockout.clone(),
-        };
-
         let before = std::mem::replace(
             last,
             LastPoll {
                 nodes,
                 epoch,
                 other_nodes,
-                lockout,
             },
         );
 
         // A new node may know any former owner, and a lost one must be remembered.
         let have_nodes_changed =
             last.nodes != before.nodes || last.other_nodes != before.other_nodes;
-        // A job that is refused a new key each time must not cause a proof at every poll.
-        let has_lockout_changed =
-            last.lockout.as_ref().map(discriminant) != before.lockout.as_ref().map(discriminant);
+        let has_lockout_changed = self.update_lockout(snapshot);
         if self.polled.update(self.basis(snapshot)) || have_nodes_changed || has_lockout_changed {
             return true;
         }

@@ -1,11 +1,15 @@
 //! The state of a server that a proof depends on, shared between a boundary's poller and its proofs.
 
-use std::{collections::BTreeSet, time::Instant};
+use std::{
+    collections::BTreeSet,
+    mem::{Discriminant, discriminant},
+    time::Instant,
+};
 
 use fencedlock_store::change_detector::{ChangeDetector, Indicators};
 use parking_lot::Mutex;
 
-use crate::connection::info::Features;
+use crate::{audit::denials::Lockout, connection::info::Features};
 
 /// The state on which a proof depends. Any change invalidates it. The default stands for a server
 /// that refuses the operator.
@@ -31,14 +35,19 @@ impl ProofBasis {
     }
 }
 
-/// The basis that the last poll read, unless a proof has seen another one since.
+/// What the next poll is compared with.
 #[derive(Default)]
-pub(crate) struct PolledBasis(Mutex<ChangeDetector<ProofBasis>>);
+pub(crate) struct PolledBasis {
+    /// The basis that the last poll read, unless a proof has seen another one since.
+    basis: Mutex<ChangeDetector<ProofBasis>>,
+    /// The kind of lock-out in the log of denials, when a poll or a proof last read it.
+    lockout: Mutex<Option<Discriminant<Lockout>>>,
+}
 
 impl PolledBasis {
     /// Stores the result of a poll, and returns whether it calls for a proof.
     pub(crate) fn update(&self, basis: ProofBasis) -> bool {
-        let mut polled = self.0.lock();
+        let mut polled = self.basis.lock();
         let basis = match &polled.known {
             Some(earlier) => basis.following(earlier),
             None => basis,
@@ -46,18 +55,25 @@ impl PolledBasis {
         polled.update(basis, Indicators::default(), Instant::now())
     }
 
+    /// Stores the lock-out that a poll or a proof has found, and returns whether it differs from the last one.
+    /// Only the kind counts: a job that is refused a new key each time must not cause a proof at every poll.
+    pub(crate) fn update_lockout(&self, lockout: Option<&Lockout>) -> bool {
+        let kind = lockout.map(discriminant);
+        std::mem::replace(&mut *self.lockout.lock(), kind) != kind
+    }
+
     pub(crate) fn is_unknown(&self) -> bool {
-        self.0.lock().known.is_none()
+        self.basis.lock().known.is_none()
     }
 
     /// Makes the next poll count as a change.
     pub(crate) fn forget(&self) {
-        self.0.lock().known = None;
+        self.basis.lock().known = None;
     }
 
     /// Makes the next poll count as a change if a proof saw something else than the last one.
     pub(crate) fn forget_unless(&self, examined: ProofBasis) {
-        self.0
+        self.basis
             .lock()
             .known
             .take_if(|polled| *polled != examined.following(polled));

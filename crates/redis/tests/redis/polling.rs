@@ -10,7 +10,8 @@ use fencedlock_store::{
 use fencedlock_test_servers::{
     FindingsExt,
     redis::{
-        Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply,
+        Follower, Server, activate, connect, examine, fleet_boundary, is_proven, reply_to,
+        wait_for_reply,
     },
 };
 use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
@@ -334,6 +335,69 @@ async fn takeovers_and_proofs_cause_no_examination() {
     assert!(is_proven(&examine(&boundaries[1], 8, "b").await));
     assert!(is_proven(&examine(&boundaries[0], 7, "a").await));
     commands_per_round(&server).await;
+    server.query("ACL DELUSER fl.team.0.7").await;
+    assert_eq!(follower.wait_for(Unfenced).await, []);
+}
+
+/// Creates a user that could write the keys of `team/0`, but is switched off.
+async fn disable_application(server: &Server) {
+    server.query("ACL SETUSER app off >app ~{0}:* +set").await;
+}
+
+async fn refuse_application(server: &Server) {
+    assert!(connect(&server.url("app", "app")).await.is_err());
+}
+
+async fn proof_finds_lockout(boundary: &Redis) -> bool {
+    let examination = examine(boundary, 7, "a").await;
+    let mut findings = examination.findings.iter();
+    findings.any(|finding| finding.message.contains("locked out"))
+}
+
+/// In both cases, the log is the same at two polls, and only a proof between them sees it differ.
+#[tokio::test]
+async fn a_lockout_that_differs_from_the_last_proofs_is_reported() {
+    let case = async |is_locked_out_at_polls: bool| {
+        let server = Server::new();
+        let set_lockout = async |is_locked_out: bool| {
+            if is_locked_out {
+                refuse_application(&server).await;
+            } else {
+                server.query("ACL LOG RESET").await;
+            }
+        };
+        disable_application(&server).await;
+        let [boundary] = fleet(&server.url("fencedlock", "op")).await;
+        let mut follower = Follower::start(&boundary).await;
+        if is_locked_out_at_polls {
+            set_lockout(true).await;
+            follower.wait_for(Guard).await;
+        }
+
+        set_lockout(!is_locked_out_at_polls).await;
+        assert_ne!(proof_finds_lockout(&boundary).await, is_locked_out_at_polls);
+        set_lockout(is_locked_out_at_polls).await;
+
+        assert_eq!(follower.wait_for(Guard).await, []);
+    };
+    tokio::join!(case(false), case(true));
+}
+
+#[tokio::test]
+async fn a_lockout_that_a_proof_has_found_causes_no_further_proof() {
+    let server = Server::new();
+    disable_application(&server).await;
+    let [boundary] = fleet(&server.url("fencedlock", "op")).await;
+    refuse_application(&server).await;
+    assert!(proof_finds_lockout(&boundary).await);
+
+    let mut follower = Follower::start(&boundary).await;
+    // Every second round reads the log.
+    for _ in 0..2 {
+        refuse_application(&server).await;
+        commands_per_round(&server).await;
+    }
+
     server.query("ACL DELUSER fl.team.0.7").await;
     assert_eq!(follower.wait_for(Unfenced).await, []);
 }
