@@ -53,6 +53,15 @@ fn run_cronjob(lab: &Lab, shell: &Shell<'_>, name: &str) -> [String; 2] {
     [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap())
 }
 
+fn assert_job_fails(lab: &Lab, shell: &Shell<'_>, error: &str) {
+    let output = try_cronjob(lab, shell, "job");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        !output.status.success() && errors.contains(error),
+        "{output:?}"
+    );
+}
+
 fn guide(lab: &Lab) -> Guide {
     Guide::new(
         include_str!("../../docs/job.md"),
@@ -270,7 +279,7 @@ async fn a_redis_job_is_told_what_to_change_and_works_after_leaving() {
     shell.run(&format!("{}; {enforce}", apply_fixes(&status)));
     until_enforced(&lab).await;
     until_reason(&shell, &lab, "job", "").await;
-    assert!(!try_cronjob(&lab, &shell, "job").status.success());
+    assert_job_fails(&lab, &shell, "WRONGPASS");
     until_reason(&shell, &lab, "job", "WritesWithoutClaim").await;
 
     // With the owner's login, it still lacks a key.
@@ -282,7 +291,7 @@ async fn a_redis_job_is_told_what_to_change_and_works_after_leaving() {
         .push(("REDIS_URL", server.url("default", "secret")));
     server.query("ACL LOG RESET").await;
     until_reason(&shell, &lab, "job", "").await;
-    assert!(!try_cronjob(&lab, &shell, "job").status.success());
+    assert_job_fails(&lab, &shell, "NOPERM");
     shell
         .until_output(&status, "locked out of key \"lastrun\"")
         .await;

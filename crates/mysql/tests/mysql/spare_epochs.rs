@@ -236,16 +236,14 @@ async fn a_removal_locks_the_counter_while_it_deletes_the_spare_epochs() {
          @seats from {} for update skip locked; commit; select concat('seats: ', @seats, ', counters: ', @counters)",
         seat(0)
     );
-    let observed = RefCell::new(String::new());
-    eventually("the deletion of the first seat", async || {
-        observed.replace(server.sql(&free_rows));
-        observed.borrow().starts_with("seats: 0")
+    let observed = eventually("the deletion of the first seat", async || {
+        Some(server.sql(&free_rows)).filter(|free| free.starts_with("seats: 0"))
     })
     .await;
     blocker.text("rollback").await;
 
     assert!(removal.await.unwrap());
-    assert_eq!(observed.into_inner(), "seats: 0, counters: 0");
+    assert_eq!(observed, "seats: 0, counters: 0");
     assert_eq!(
         server.sql(&format!(
             "select count(*) from fencedlock.spare_epochs where nonce = '{nonce}'"
