@@ -1,6 +1,7 @@
 -- One role owns and writes everything, so the guard admits a write that has lost its claim. Each row records the claim that it arrived with.
 create table items (id serial primary key, run text, note text, claim text default coalesce(current_setting('fencedlock.claim', true), ''));
 create index on items (run);
+create table item_versions (id serial primary key, version int);
 create table item_tags (item int, tag text);
 create table item_parts (id serial primary key, item int, detail_of int);
 

@@ -202,6 +202,7 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
     for before in ["jpa-load-tags", "jpa-drop-detail jpa-flush jpa-add-detail jpa-flush"]:
         steps = f"jpa-begin jpa-load {before} hold requires-new end jpa-commit"
         assert play(steps) == (False, [], ["first", "work"]), steps
+    assert play("jpa-begin jpa-load-versioned hold requires-new jpa-lock end jpa-commit") == (False, [], ["first", "work"])
     for before, change in [
         ("jpa-load-tags", "jpa-add-tag"),
         ("jpa-load-tags", "jpa-change-tag"),
@@ -209,6 +210,7 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
         ("jpa-load-parts", "jpa-add-part"),
         ("", "jpa-drop-detail"),
         ("jpa-drop-detail jpa-flush", "jpa-add-detail"),
+        ("jpa-load-versioned", "jpa-force-increment"),
     ]:
         steps = f"jpa-begin jpa-load {before} hold requires-new {change} end jpa-commit"
         assert play(steps) == (True, [], ["first", "work"]), steps

@@ -15,10 +15,12 @@ import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.GenerationType;
 import jakarta.persistence.Id;
 import jakarta.persistence.JoinColumn;
+import jakarta.persistence.LockModeType;
 import jakarta.persistence.ManyToOne;
 import jakarta.persistence.OneToMany;
 import jakarta.persistence.OneToOne;
 import jakarta.persistence.Table;
+import jakarta.persistence.Version;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
@@ -169,7 +171,7 @@ public final class SpringWorker extends Worker {
     static class Everything {
         @Bean
         PersistenceManagedTypes entities() {
-            return PersistenceManagedTypes.of(Item.class.getName(), Part.class.getName());
+            return PersistenceManagedTypes.of(Item.class.getName(), Part.class.getName(), Versioned.class.getName());
         }
     }
 
@@ -199,6 +201,16 @@ public final class SpringWorker extends Worker {
             detail = new Part();
             detail.detailOf = this;
         }
+    }
+
+    @Entity
+    @Table(name = "item_versions")
+    public static class Versioned {
+        @Id
+        @GeneratedValue(strategy = GenerationType.IDENTITY)
+        Integer id;
+        @Version
+        Integer version;
     }
 
     @Entity
@@ -238,6 +250,7 @@ public final class SpringWorker extends Worker {
     private AnnotationConfigApplicationContext context;
     private TransactionStatus managed;
     private Item loaded;
+    private Versioned versioned;
     private Future<?> submitted;
     private final Semaphore mayWrite = new Semaphore(0);
 
@@ -337,6 +350,16 @@ public final class SpringWorker extends Worker {
                 yield null;
             }
             case "jpa-drop-detail" -> loaded.detail = null;
+            case "jpa-load-versioned" -> {
+                var created = entities().merge(new Versioned());
+                entities().detach(created);
+                versioned = entities().find(Versioned.class, created.id);
+                yield null;
+            }
+            case "jpa-lock", "jpa-force-increment" -> {
+                entities().lock(versioned, words[0].equals("jpa-lock") ? LockModeType.OPTIMISTIC : LockModeType.OPTIMISTIC_FORCE_INCREMENT);
+                yield null;
+            }
             case "jpa-flush" -> {
                 entities().flush();
                 yield null;

@@ -19,17 +19,18 @@ final class HibernateChanges {
     }
 
     boolean exist() throws ReflectiveOperationException {
-        return isDirty() || hasOneToOneCascade();
+        var entities = modifiableEntities();
+        return isDirty(entities) || hasOneToOneCascade(entities) || hasForcedIncrement();
     }
 
-    private boolean isDirty() throws ReflectiveOperationException {
+    private boolean isDirty(List<EntityState> entities) throws ReflectiveOperationException {
         var version = (String) method("Version", "getVersionString").invoke(null);
         if (Integer.parseInt(version.split("\\.")[0]) >= 7) {
             return (Boolean) method("Session", "isDirty").invoke(session);
         }
 
         // Before version 7, Session.isDirty cascades, calls listeners and inserts rows.
-        return hasQueuedActions() || hasChangedEntity() || hasChangedCollection();
+        return hasQueuedActions() || hasChangedEntity(entities) || hasChangedCollection();
     }
 
     /** The queue has the insertions and deletions. */
@@ -38,11 +39,11 @@ final class HibernateChanges {
         return (Boolean) method("engine.spi.ActionQueue", "hasAnyQueuedActions").invoke(queue);
     }
 
-    private boolean hasChangedEntity() throws ReflectiveOperationException {
+    private boolean hasChangedEntity(List<EntityState> entities) throws ReflectiveOperationException {
         var sessionType = type("engine.spi.SharedSessionContractImplementor");
         var findDirty = method("persister.entity.EntityPersister", "findDirty", Object[].class, Object[].class, Object.class, sessionType);
 
-        for (var state : modifiableEntities()) {
+        for (var state : entities) {
             // A reattached entity has no loaded state, and is always written.
             if (state.loaded() == null || findDirty.invoke(state.persister(), state.current(), state.loaded(), state.entity(), session) != null) {
                 return true;
@@ -86,13 +87,13 @@ final class HibernateChanges {
     }
 
     /** A one-to-one association without a column of its own never makes its entity dirty. The flush still inserts a new target and deletes an orphan. */
-    private boolean hasOneToOneCascade() throws ReflectiveOperationException {
+    private boolean hasOneToOneCascade(List<EntityState> entities) throws ReflectiveOperationException {
         var oneToOne = type("type.OneToOneType");
         var getPropertyTypes = method("persister.entity.EntityPersister", "getPropertyTypes");
         var getCascadeStyles = method("persister.entity.EntityPersister", "getPropertyCascadeStyles");
         var hasOrphanDelete = method("engine.spi.CascadeStyle", "hasOrphanDelete");
 
-        for (var state : modifiableEntities()) {
+        for (var state : entities) {
             var types = (Object[]) getPropertyTypes.invoke(state.persister());
             var cascades = (Object[]) getCascadeStyles.invoke(state.persister());
 
@@ -114,6 +115,19 @@ final class HibernateChanges {
         return false;
     }
 
+    /** The commit increments the version of an entity with this lock mode, even if the entity has not changed. */
+    private boolean hasForcedIncrement() throws ReflectiveOperationException {
+        var getLockMode = method("engine.spi.EntityEntry", "getLockMode");
+        var forcedIncrement = type("LockMode").getField("OPTIMISTIC_FORCE_INCREMENT").get(null);
+
+        for (var managed : entityEntries()) {
+            if (getLockMode.invoke(managed.getValue()) == forcedIncrement) {
+                return true;
+            }
+        }
+        return false;
+    }
+
     private boolean isManaged(Object entity) throws ReflectiveOperationException {
         return type("proxy.HibernateProxy").isInstance(entity)
                 || (Boolean) method("engine.spi.PersistenceContext", "isEntryFor", Object.class).invoke(context, entity);
@@ -129,7 +143,7 @@ final class HibernateChanges {
         var getValues = method("persister.entity.EntityPersister", "getValues", Object.class);
 
         var states = new ArrayList<EntityState>();
-        for (var managed : (Map.Entry<?, ?>[]) method("engine.spi.PersistenceContext", "reentrantSafeEntityEntries").invoke(context)) {
+        for (var managed : entityEntries()) {
             Object entity = managed.getKey();
             Object entry = managed.getValue();
             if ((Boolean) requiresDirtyCheck.invoke(entry, entity)) {
@@ -138,6 +152,11 @@ final class HibernateChanges {
             }
         }
         return states;
+    }
+
+    /** Each entity of the session, with Hibernate's record of it. */
+    private Map.Entry<?, ?>[] entityEntries() throws ReflectiveOperationException {
+        return (Map.Entry<?, ?>[]) method("engine.spi.PersistenceContext", "reentrantSafeEntityEntries").invoke(context);
     }
 
     private Method method(String type, String name, Class<?>... parameters) throws ReflectiveOperationException {
