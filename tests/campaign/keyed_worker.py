@@ -20,7 +20,7 @@ import psycopg
 from campaign.history import History
 from campaign.kube import NAMESPACE
 from campaign.schedule import KEYED_LOCK
-from campaign.web import is_postgres_refusal
+from campaign.web import connect, is_postgres_refusal
 from campaign.writers import Failed, Redis, Servers, Stale
 
 LOCK = f"{NAMESPACE}/{KEYED_LOCK}"
@@ -51,11 +51,6 @@ class Attempt:
     acquired_at: int
     """The machine's monotonic clock after the acquisition, in nanoseconds. Only the checker uses it."""
     timeline: str
-
-
-def connect(url: str) -> psycopg.Connection:
-    """A connection on which transactions are explicit."""
-    return psycopg.connect(url, autocommit=True, connect_timeout=3)
 
 
 def value(database: psycopg.Connection, sql: str, *parameters: object) -> str:

@@ -35,10 +35,16 @@ def is_postgres_refusal(error: psycopg.Error) -> bool:
     return (error.sqlstate or "").startswith(("FL", "42"))
 
 
+def connect(url: str, user: str | None = None) -> psycopg.Connection:
+    """A connection to PostgreSQL on which transactions are explicit."""
+    # Without keepalives, a client whose connection is reset during a cut would wait for its reply for hours.
+    return psycopg.connect(url, user=user, autocommit=True, connect_timeout=3, keepalives_idle=5, keepalives_interval=5)
+
+
 def postgres(url: str) -> Session:
     """Inserts into the ordered lock's shared table."""
     try:
-        with psycopg.connect(url, user=ordered.WEB_ROLE, autocommit=True, connect_timeout=3) as database:
+        with connect(url, ordered.WEB_ROLE) as database:
             while True:
                 database.execute(ordered.WEB_WRITE.encode())
                 yield
