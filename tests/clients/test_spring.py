@@ -199,7 +199,7 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
     assert play("jpa-begin hold jpa-load end write jpa-commit") == (False, [], ["first", "unrelated"])
     assert play("jpa-begin jpa-load hold requires-new jpa-change end jpa-commit") == (True, [], ["changed", "work"])
     assert play("jpa-begin jpa-load hold requires-new jpa-remove end jpa-commit") == (True, [], ["work"])
-    for before in ["jpa-load-tags", "jpa-drop-detail jpa-flush jpa-add-detail jpa-flush"]:
+    for before in ["jpa-load-tags", "jpa-drop-detail jpa-flush jpa-add-detail jpa-flush", "jpa-load-versioned jpa-force-increment"]:
         steps = f"jpa-begin jpa-load {before} hold requires-new end jpa-commit"
         assert play(steps) == (False, [], ["first", "work"]), steps
     assert play("jpa-begin jpa-load-versioned hold requires-new jpa-lock end jpa-commit") == (False, [], ["first", "work"])
@@ -211,6 +211,8 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
         ("", "jpa-drop-detail"),
         ("jpa-drop-detail jpa-flush", "jpa-add-detail"),
         ("jpa-load-versioned", "jpa-force-increment"),
+        ("jpa-load-tags jpa-load-versioned jpa-force-increment", "jpa-add-tag"),
+        ("jpa-load-versioned jpa-force-increment jpa-load-versioned", "jpa-force-increment"),
     ]:
         steps = f"jpa-begin jpa-load {before} hold requires-new {change} end jpa-commit"
         assert play(steps) == (True, [], ["first", "work"]), steps

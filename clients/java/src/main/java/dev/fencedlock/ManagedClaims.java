@@ -47,9 +47,12 @@ final class ManagedClaims {
         }
     }
 
-    /** Whether an ORM may have changes that one of this thread's transactions will flush later. */
-    boolean hasUnflushedChanges() {
-        return key() == null ? ClassPath.HAS_ORM : manager.hasUnflushedChanges();
+    /** Counts the changes that an ORM may flush later in one of this thread's transactions. */
+    int countUnflushedChanges() {
+        if (key() == null) {
+            return ClassPath.HAS_ORM ? 1 : 0;
+        }
+        return manager.countUnflushedChanges();
     }
 
     boolean isOpen(OpenTransaction transaction) {

@@ -19,10 +19,10 @@ public interface ManagedTransactions {
     void setRollbackOnly(LostOwnershipException cause);
 
     /**
-     * Whether an ORM may have changes that the calling thread's transaction will flush later. If they are from a hold, the transaction stays
-     * checked after it. By default, that is assumed whenever the application has JPA, JDO, Exposed's DAO or Ebean.
+     * Counts the changes that an ORM may flush later in the calling thread's transaction. Several changes may count as one. If the count rises
+     * during a hold, the transaction stays checked after it. By default, it is 1 whenever the application has JPA, JDO, Exposed's DAO or Ebean.
      */
-    default boolean hasUnflushedChanges() {
-        return ClassPath.HAS_ORM;
+    default int countUnflushedChanges() {
+        return ClassPath.HAS_ORM ? 1 : 0;
     }
 }

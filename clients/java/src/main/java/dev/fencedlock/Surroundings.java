@@ -9,8 +9,8 @@ final class Surroundings {
     private final Scope scope;
     private final ManagedClaims managed;
     private final Object managedAtStart;
-    private final boolean hadChangesAtStart;
-    /** True if the ORM had no changes when the hold began, and has some at its end. */
+    private final int changesAtStart;
+    /** True if the ORM has more changes at the end of the hold than when it began. */
     private boolean hasNewChanges;
     private final Thread thread = Thread.currentThread();
     private final BorrowedConnections connections = BorrowedConnections.ofThisThread();
@@ -20,7 +20,7 @@ final class Surroundings {
         scope = Fence.scopeOfHolds(holds);
         this.managed = managed;
         managedAtStart = managed.key();
-        hadChangesAtStart = scope.claims.isEmpty() || managed.hasUnflushedChanges();
+        changesAtStart = scope.claims.isEmpty() ? 0 : managed.countUnflushedChanges();
     }
 
     /**
@@ -33,9 +33,10 @@ final class Surroundings {
         }
         boolean isOwnThread = thread == Thread.currentThread();
         Object key = isOwnThread ? managed.key() : null;
+        int changes = key == null ? 0 : managed.countUnflushedChanges();
         // A hold that has sent nothing may have worked through an ORM that the library does not know.
-        boolean hasChanges = key == null ? isIdle || ClassPath.HAS_ORM : managed.hasUnflushedChanges();
-        hasNewChanges = key != null && hasChanges && !hadChangesAtStart;
+        boolean hasChanges = key == null ? isIdle || ClassPath.HAS_ORM : changes > 0;
+        hasNewChanges = changes > changesAtStart;
 
         if (isIdle || hasNewChanges) {
             connections.all().forEach(connection -> connection.surround(scope));

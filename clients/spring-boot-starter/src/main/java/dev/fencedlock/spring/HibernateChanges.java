@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.Map;
 import org.springframework.util.ClassUtils;
 
-/** Finds out whether a Hibernate session has unflushed changes. It changes nothing in the session, and sends no statement. */
+/** Counts the unflushed changes of a Hibernate session. It changes nothing in the session, and sends no statement. */
 final class HibernateChanges {
     private final ClassLoader loader;
     private final Object session;
@@ -18,19 +18,23 @@ final class HibernateChanges {
         context = method("engine.spi.SessionImplementor", "getPersistenceContextInternal").invoke(session);
     }
 
-    boolean exist() throws ReflectiveOperationException {
-        var entities = modifiableEntities();
-        return isDirty(entities) || hasOneToOneCascade(entities) || hasForcedIncrement();
+    /** All changed data counts as one change. Forced increments count separately, so that one from before a hold does not hide the hold's work. */
+    int count() throws ReflectiveOperationException {
+        return (isDirty() ? 1 : 0) + countForcedIncrements();
     }
 
-    private boolean isDirty(List<EntityState> entities) throws ReflectiveOperationException {
+    private boolean isDirty() throws ReflectiveOperationException {
         var version = (String) method("Version", "getVersionString").invoke(null);
         if (Integer.parseInt(version.split("\\.")[0]) >= 7) {
-            return (Boolean) method("Session", "isDirty").invoke(session);
+            return (Boolean) method("Session", "isDirty").invoke(session) || hasOneToOneCascade(modifiableEntities());
         }
 
         // Before version 7, Session.isDirty cascades, calls listeners and inserts rows.
-        return hasQueuedActions() || hasChangedEntity(entities) || hasChangedCollection();
+        if (hasQueuedActions()) {
+            return true;
+        }
+        var entities = modifiableEntities();
+        return hasChangedEntity(entities) || hasChangedCollection() || hasOneToOneCascade(entities);
     }
 
     /** The queue has the insertions and deletions. */
@@ -116,16 +120,17 @@ final class HibernateChanges {
     }
 
     /** The commit increments the version of an entity with this lock mode, even if the entity has not changed. */
-    private boolean hasForcedIncrement() throws ReflectiveOperationException {
+    private int countForcedIncrements() throws ReflectiveOperationException {
         var getLockMode = method("engine.spi.EntityEntry", "getLockMode");
         var forcedIncrement = type("LockMode").getField("OPTIMISTIC_FORCE_INCREMENT").get(null);
 
+        int count = 0;
         for (var managed : entityEntries()) {
             if (getLockMode.invoke(managed.getValue()) == forcedIncrement) {
-                return true;
+                count++;
             }
         }
-        return false;
+        return count;
     }
 
     private boolean isManaged(Object entity) throws ReflectiveOperationException {

@@ -6,20 +6,20 @@ import org.springframework.util.ClassUtils;
 final class PersistenceContexts {
     private PersistenceContexts() {}
 
-    /** {@code resource} is one of those that Spring binds to a thread. Only Hibernate can tell, so any other provider may have changes. */
-    static boolean hasChanges(Object resource) {
+    /** {@code resource} is one of those that Spring binds to a thread. Only Hibernate can tell, so any other provider counts as changed. */
+    static int countChanges(Object resource) {
         var loader = resource.getClass().getClassLoader();
         var getter = ClassUtils.getMethodIfAvailable(resource.getClass(), "getEntityManager");
         if (getter == null) {
-            return false;
+            return 0;
         }
 
         try {
             var sessionType = ClassUtils.forName("org.hibernate.Session", loader);
             var session = getter.getReturnType().getMethod("unwrap", Class.class).invoke(getter.invoke(resource), sessionType);
-            return new HibernateChanges(loader, session).exist();
+            return new HibernateChanges(loader, session).count();
         } catch (ReflectiveOperationException | RuntimeException unknown) {
-            return true;
+            return 1;
         }
     }
 }

@@ -47,8 +47,8 @@ final class SpringTransactions implements ManagedTransactions {
     }
 
     @Override
-    public boolean hasUnflushedChanges() {
-        return TransactionSynchronizationManager.getResourceMap().values().stream().anyMatch(PersistenceContexts::hasChanges);
+    public int countUnflushedChanges() {
+        return TransactionSynchronizationManager.getResourceMap().values().stream().mapToInt(PersistenceContexts::countChanges).sum();
     }
 
     /** Stands for one transaction, for which Spring has no key. */
