@@ -18,6 +18,7 @@ import psycopg
 
 from campaign.history import History
 from campaign.kube import NAMESPACE
+from campaign.postgres_client import connect
 from campaign.schedule import CHECKED_POSTGRES_LOCK
 from campaign.writers import Failed, MySqlSession, Servers, Stale, parse
 
@@ -40,7 +41,7 @@ class PostgresSession:
 
     def __init__(self, url: str, user: str) -> None:
         try:
-            self._database = psycopg.connect(url, user=user, autocommit=True, connect_timeout=3)
+            self._database = connect(url, user)
         except psycopg.Error as error:
             raise Failed(error.sqlstate, str(error)) from error
 

@@ -16,9 +16,9 @@ from campaign.database import url
 from campaign.keyed_worker import WEB_ROLE, try_write
 from campaign.kube import Object
 from campaign.manifests import keyed_lock
+from campaign.postgres_client import connect
 from campaign.process import Process, Timeout, until
 from campaign.schedule import KEYED_LOCK, WORKERS
-from campaign.web import connect
 
 if TYPE_CHECKING:
     from campaign.world import World

@@ -19,8 +19,9 @@ import psycopg
 
 from campaign.history import History
 from campaign.kube import NAMESPACE
+from campaign.postgres_client import connect
 from campaign.schedule import KEYED_LOCK
-from campaign.web import connect, is_postgres_refusal
+from campaign.web import is_postgres_refusal
 from campaign.writers import Failed, Redis, Servers, Stale
 
 LOCK = f"{NAMESPACE}/{KEYED_LOCK}"

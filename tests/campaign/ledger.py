@@ -7,6 +7,7 @@ import json
 import psycopg
 
 from campaign.kube import Object
+from campaign.postgres_client import connect
 from campaign.writers import Failed, Owner, Stale, claim
 
 TABLE = "operations"
@@ -31,7 +32,7 @@ class Ledger:
 
     def __init__(self, url: str, lock: str, owner: Owner | None) -> None:
         try:
-            self._database = psycopg.connect(url, autocommit=True, options=claim(lock, owner), connect_timeout=3)
+            self._database = connect(url, options=claim(lock, owner))
         except psycopg.Error as error:
             raise Failed(str(error)) from error
 

@@ -15,6 +15,7 @@ from campaign import ordered
 from campaign.checker import PATIENCE
 from campaign.history import History
 from campaign.kube import Kube, Refused, Unreachable, path_of
+from campaign.postgres_client import connect
 from campaign.process import Timeout, until
 from campaign.writers import MYSQL_TABLES, Failed, MySqlSession, Redis, Stale
 
@@ -33,12 +34,6 @@ Session = Iterator[None]
 def is_postgres_refusal(error: psycopg.Error) -> bool:
     """Whether a guard caused the error. Class 42 is a missing privilege or function, which only a trigger can need. No injected fault causes either class."""
     return (error.sqlstate or "").startswith(("FL", "42"))
-
-
-def connect(url: str, user: str | None = None) -> psycopg.Connection:
-    """A connection to PostgreSQL on which transactions are explicit."""
-    # Without keepalives, a client whose connection is reset during a cut would wait for its reply for hours.
-    return psycopg.connect(url, user=user, autocommit=True, connect_timeout=3, keepalives_idle=5, keepalives_interval=5)
 
 
 def postgres(url: str) -> Session:

@@ -21,6 +21,7 @@ from psycopg.types.numeric import Int8
 
 from campaign import conditional, ordered
 from campaign.kube import NAMESPACE, Kube, Refused, Unreachable, path_of
+from campaign.postgres_client import with_timeouts
 
 Run = tuple[int, int, int, str]
 """Accepted writes in a row under one claim: the first number, the last, the epoch, the owner."""
@@ -138,7 +139,7 @@ class Postgres:
         self._lock = lock
         try:
             self._database = psycopg.connect(
-                url, user=role, autocommit=True, options=claim(lock, owner), connect_timeout=3, prepare_threshold=1, cursor_factory=psycopg.RawCursor
+                with_timeouts(url), user=role, autocommit=True, options=claim(lock, owner), prepare_threshold=1, cursor_factory=psycopg.RawCursor
             )
         except psycopg.Error as error:
             raise Failed(str(error)) from error
