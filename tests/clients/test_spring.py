@@ -213,6 +213,7 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
         ("jpa-load-versioned", "jpa-force-increment"),
         ("jpa-load-tags jpa-load-versioned jpa-force-increment", "jpa-add-tag"),
         ("jpa-load-versioned jpa-force-increment jpa-load-versioned", "jpa-force-increment"),
+        ("jpa-load-tags jpa-load-versioned jpa-force-increment", "jpa-detach-versioned jpa-add-tag"),
     ]:
         steps = f"jpa-begin jpa-load {before} hold requires-new {change} end jpa-commit"
         assert play(steps) == (True, [], ["first", "work"]), steps

@@ -356,6 +356,10 @@ public final class SpringWorker extends Worker {
                 versioned = entities().find(Versioned.class, created.id);
                 yield null;
             }
+            case "jpa-detach-versioned" -> {
+                entities().detach(versioned);
+                yield null;
+            }
             case "jpa-lock", "jpa-force-increment" -> {
                 entities().lock(versioned, words[0].equals("jpa-lock") ? LockModeType.OPTIMISTIC : LockModeType.OPTIMISTIC_FORCE_INCREMENT);
                 yield null;

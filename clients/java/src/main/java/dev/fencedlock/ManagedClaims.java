@@ -1,10 +1,15 @@
 package dev.fencedlock;
 
+import java.util.Collections;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /** The claims of one data source in the open transactions of a {@link ManagedTransactions}. */
 final class ManagedClaims {
+    /** The changes of an ORM that cannot be asked. */
+    static final Set<Object> ASSUMED_CHANGES = ClassPath.HAS_ORM ? Collections.singleton(ManagedTransactions.CHANGED_DATA) : Collections.emptySet();
+
     /** Null if the data source has none. */
     private final ManagedTransactions manager;
     private final Map<Object, OpenTransaction> open = new ConcurrentHashMap<>();
@@ -47,12 +52,9 @@ final class ManagedClaims {
         }
     }
 
-    /** Counts the changes that an ORM may flush later in one of this thread's transactions. */
-    int countUnflushedChanges() {
-        if (key() == null) {
-            return ClassPath.HAS_ORM ? 1 : 0;
-        }
-        return manager.countUnflushedChanges();
+    /** The changes that an ORM may flush later in one of this thread's transactions. */
+    Set<Object> unflushedChanges() {
+        return key() == null ? ASSUMED_CHANGES : manager.unflushedChanges();
     }
 
     boolean isOpen(OpenTransaction transaction) {

@@ -1,10 +1,15 @@
 package dev.fencedlock;
 
+import java.util.Set;
+
 /**
  * A transaction manager that commits without {@code Connection.commit}, as JTA's does. With it, a {@link FencedDataSource} keeps a transaction's claims
  * after its connection was closed. {@link JtaTransactions} is the implementation for Jakarta Transactions.
  */
 public interface ManagedTransactions {
+    /** Stands for any number of changed rows in {@link #unflushedChanges}. */
+    Object CHANGED_DATA = new Object();
+
     /** Returns a key that is equal only for the same transaction, or null if the calling thread has none that can still commit. */
     Object current();
 
@@ -19,10 +24,10 @@ public interface ManagedTransactions {
     void setRollbackOnly(LostOwnershipException cause);
 
     /**
-     * Counts the changes that an ORM may flush later in the calling thread's transaction. Several changes may count as one. If the count rises
-     * during a hold, the transaction stays checked after it. By default, it is 1 whenever the application has JPA, JDO, Exposed's DAO or Ebean.
+     * Returns keys for the changes that an ORM may flush later in the calling thread's transaction. If a key appears during a hold, the transaction
+     * stays checked after it. By default, {@link #CHANGED_DATA} is assumed whenever the application has JPA, JDO, Exposed's DAO or Ebean.
      */
-    default int countUnflushedChanges() {
-        return ClassPath.HAS_ORM ? 1 : 0;
+    default Set<Object> unflushedChanges() {
+        return ManagedClaims.ASSUMED_CHANGES;
     }
 }

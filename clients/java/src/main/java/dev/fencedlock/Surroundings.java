@@ -1,16 +1,18 @@
 package dev.fencedlock;
 
 import java.sql.SQLException;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 
 /** The transactions of a hold's thread that are still open when the hold ends. An ORM may flush the hold's work at their commit. */
 final class Surroundings {
     private final Scope scope;
     private final ManagedClaims managed;
     private final Object managedAtStart;
-    private final int changesAtStart;
-    /** True if the ORM has more changes at the end of the hold than when it began. */
+    private final Set<Object> changesAtStart;
+    /** True if the ORM has a change at the end of the hold that it did not have when the hold began. */
     private boolean hasNewChanges;
     private final Thread thread = Thread.currentThread();
     private final BorrowedConnections connections = BorrowedConnections.ofThisThread();
@@ -20,7 +22,7 @@ final class Surroundings {
         scope = Fence.scopeOfHolds(holds);
         this.managed = managed;
         managedAtStart = managed.key();
-        changesAtStart = scope.claims.isEmpty() ? 0 : managed.countUnflushedChanges();
+        changesAtStart = scope.claims.isEmpty() ? Collections.emptySet() : managed.unflushedChanges();
     }
 
     /**
@@ -33,10 +35,10 @@ final class Surroundings {
         }
         boolean isOwnThread = thread == Thread.currentThread();
         Object key = isOwnThread ? managed.key() : null;
-        int changes = key == null ? 0 : managed.countUnflushedChanges();
+        Set<Object> changes = key == null ? Collections.emptySet() : managed.unflushedChanges();
         // A hold that has sent nothing may have worked through an ORM that the library does not know.
-        boolean hasChanges = key == null ? isIdle || ClassPath.HAS_ORM : changes > 0;
-        hasNewChanges = changes > changesAtStart;
+        boolean hasChanges = key == null ? isIdle || ClassPath.HAS_ORM : !changes.isEmpty();
+        hasNewChanges = !changesAtStart.containsAll(changes);
 
         if (isIdle || hasNewChanges) {
             connections.all().forEach(connection -> connection.surround(scope));

@@ -1,12 +1,15 @@
 package dev.fencedlock.spring;
 
+import dev.fencedlock.ManagedTransactions;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.springframework.util.ClassUtils;
 
-/** Counts the unflushed changes of a Hibernate session. It changes nothing in the session, and sends no statement. */
+/** Finds the unflushed changes of a Hibernate session. It changes nothing in the session, and sends no statement. */
 final class HibernateChanges {
     private final ClassLoader loader;
     private final Object session;
@@ -18,9 +21,13 @@ final class HibernateChanges {
         context = method("engine.spi.SessionImplementor", "getPersistenceContextInternal").invoke(session);
     }
 
-    /** All changed data counts as one change. Forced increments count separately, so that one from before a hold does not hide the hold's work. */
-    int count() throws ReflectiveOperationException {
-        return (isDirty() ? 1 : 0) + countForcedIncrements();
+    /** Each forced increment has its own key, so that one from before a hold does not hide the hold's work. */
+    Set<Object> keys() throws ReflectiveOperationException {
+        var keys = entriesWithForcedIncrement();
+        if (isDirty()) {
+            keys.add(ManagedTransactions.CHANGED_DATA);
+        }
+        return keys;
     }
 
     private boolean isDirty() throws ReflectiveOperationException {
@@ -120,17 +127,17 @@ final class HibernateChanges {
     }
 
     /** The commit increments the version of an entity with this lock mode, even if the entity has not changed. */
-    private int countForcedIncrements() throws ReflectiveOperationException {
+    private Set<Object> entriesWithForcedIncrement() throws ReflectiveOperationException {
         var getLockMode = method("engine.spi.EntityEntry", "getLockMode");
         var forcedIncrement = type("LockMode").getField("OPTIMISTIC_FORCE_INCREMENT").get(null);
 
-        int count = 0;
+        var entries = new HashSet<>();
         for (var managed : entityEntries()) {
             if (getLockMode.invoke(managed.getValue()) == forcedIncrement) {
-                count++;
+                entries.add(managed.getValue());
             }
         }
-        return count;
+        return entries;
     }
 
     private boolean isManaged(Object entity) throws ReflectiveOperationException {

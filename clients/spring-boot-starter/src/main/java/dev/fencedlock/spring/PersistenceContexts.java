@@ -1,5 +1,7 @@
 package dev.fencedlock.spring;
 
+import dev.fencedlock.ManagedTransactions;
+import java.util.Set;
 import org.springframework.util.ClassUtils;
 
 /** Asks JPA for its unflushed changes. It uses reflection, because the starter depends on no ORM. */
@@ -7,19 +9,19 @@ final class PersistenceContexts {
     private PersistenceContexts() {}
 
     /** {@code resource} is one of those that Spring binds to a thread. Only Hibernate can tell, so any other provider counts as changed. */
-    static int countChanges(Object resource) {
+    static Set<Object> changes(Object resource) {
         var loader = resource.getClass().getClassLoader();
         var getter = ClassUtils.getMethodIfAvailable(resource.getClass(), "getEntityManager");
         if (getter == null) {
-            return 0;
+            return Set.of();
         }
 
         try {
             var sessionType = ClassUtils.forName("org.hibernate.Session", loader);
             var session = getter.getReturnType().getMethod("unwrap", Class.class).invoke(getter.invoke(resource), sessionType);
-            return new HibernateChanges(loader, session).count();
+            return new HibernateChanges(loader, session).keys();
         } catch (ReflectiveOperationException | RuntimeException unknown) {
-            return 1;
+            return Set.of(ManagedTransactions.CHANGED_DATA);
         }
     }
 }

@@ -3,7 +3,9 @@ package dev.fencedlock.spring;
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.ManagedTransactions;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.stream.Collectors;
 import org.springframework.transaction.TransactionSystemException;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
@@ -47,8 +49,9 @@ final class SpringTransactions implements ManagedTransactions {
     }
 
     @Override
-    public int countUnflushedChanges() {
-        return TransactionSynchronizationManager.getResourceMap().values().stream().mapToInt(PersistenceContexts::countChanges).sum();
+    public Set<Object> unflushedChanges() {
+        var resources = TransactionSynchronizationManager.getResourceMap().values();
+        return resources.stream().flatMap(resource -> PersistenceContexts.changes(resource).stream()).collect(Collectors.toSet());
     }
 
     /** Stands for one transaction, for which Spring has no key. */
