@@ -48,6 +48,8 @@ data=$dir/data standby='' own=''
 finish() {
   local one
   for one in "$data" "$standby"; do [ -z "$one" ] || stop "$one" immediate || true; done
+  # Deleting a suite's hundreds of databases takes minutes on some disks. Whoever reads our output must not wait for that.
+  exec > /dev/null 2>&1
   rm -rf "$dir"
 }
 trap finish EXIT
