@@ -8,6 +8,9 @@ import dev.fencedlock.spring.FencedLockAutoConfiguration;
 import io.agroal.api.AgroalDataSource;
 import io.agroal.api.configuration.supplier.AgroalDataSourceConfigurationSupplier;
 import io.agroal.narayana.NarayanaTransactionIntegration;
+import jakarta.persistence.Entity;
+import jakarta.persistence.Id;
+import jakarta.persistence.Table;
 import jakarta.transaction.RollbackException;
 import jakarta.transaction.Status;
 import jakarta.transaction.TransactionManager;
@@ -44,7 +47,7 @@ public final class JtaCases extends Cases {
             var sessions = hibernate();
             for (boolean isTakenOver : List.of(false, true)) {
                 manager.begin();
-                var item = sessions.getCurrentSession().createQuery("from " + SpringWorker.Item.class.getName() + " where run = :run", SpringWorker.Item.class)
+                var item = sessions.getCurrentSession().createQuery("from PlainItem where run = :run", PlainItem.class)
                     .setParameter("run", key).getSingleResult();
                 var fence = hold(key);
                 item.note = isTakenOver ? "stale" : "flushed";
@@ -205,8 +208,18 @@ public final class JtaCases extends Cases {
         return agroal;
     }
 
+    /** It has no associations, because only PostgreSQL's schema has their tables. */
+    @Entity(name = "PlainItem")
+    @Table(name = "items")
+    public static class PlainItem {
+        @Id
+        Integer id;
+        String run;
+        String note;
+    }
+
     private SessionFactory hibernate() {
-        var configuration = new Configuration().addAnnotatedClass(SpringWorker.Item.class)
+        var configuration = new Configuration().addAnnotatedClass(PlainItem.class)
             .setProperty("hibernate.transaction.coordinator_class", "jta")
             .setProperty("hibernate.transaction.jta.platform", "org.hibernate.engine.transaction.jta.platform.internal.JBossStandAloneJtaPlatform")
             .setProperty("hibernate.current_session_context_class", "jta");
