@@ -4,6 +4,7 @@ use fencedlock::api::{Verdict, conditions::lock as on};
 use fencedlock_lab::{Lab, condition, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
 use fencedlock_testkit::eventually;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -68,9 +69,21 @@ async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that
             "{status}"
         );
     }
-    assert_eq!(sqlstate(&unclaimed, UPDATE).await, "ok");
-    lab.fencedlock(&["drill", "a"]);
-    let status = lab.fencedlock(&["status", "a"]);
+    let status_after_a_write = async || {
+        assert_eq!(sqlstate(&unclaimed, UPDATE).await, "ok");
+        lab.fencedlock(&["drill", "a"]);
+        lab.fencedlock(&["status", "a"])
+    };
+    let reset_second = Timestamp::now().as_second();
+    let status = status_after_a_write().await;
+    assert!(status.contains("db would refuse"), "{status}");
+
+    // The times of writes have whole seconds, so only a write in a later second than the reset names its writer.
+    eventually("the second after the reset", async || {
+        Timestamp::now().as_second() > reset_second
+    })
+    .await;
+    let status = status_after_a_write().await;
     assert!(
         status.contains(&format!("db would refuse {} on", db.writer)),
         "{status}"
