@@ -5,7 +5,7 @@ WORKDIR /source
 COPY . .
 ARG PROFILE=release
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked --mount=type=cache,target=/source/target,sharing=locked \
-    program=$(FENCEDLOCK_PROFILE="$PROFILE" hack/program.sh) && cp "$program" /fencedlock
+    program=$(FENCEDLOCK_PROFILE="$PROFILE" hack/build/program.sh) && cp "$program" /fencedlock
 
 FROM scratch
 LABEL org.opencontainers.image.title=fencedlock org.opencontainers.image.licenses=Apache-2.0

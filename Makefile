@@ -44,7 +44,7 @@ SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP
 MAIN_TESTS := --skip extended::
 EXTENDED_TESTS := $(if $(TESTS),,extended::)
 # Runs a benchmark with the static binary that `make install` builds.
-BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
+BENCH := program=$$(hack/build/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build -ldflags "-s -w" -o ../../.cache/bench/peer .
 bench-%: export GO_OPTIMISE := 1
 # Incremental data and line tables would add a half to the first build of our crates. A panic still names its line.
@@ -53,7 +53,7 @@ demo test test-group test-all: export CARGO_PROFILE_DEV_DEBUG ?= 0
 
 .PHONY: deps
 deps: ## install the system packages that the tests need; without root, print the command
-	@hack/deps.sh
+	@hack/setup/deps.sh
 
 .PHONY: demo
 demo: ## audit the examples, then fence stalled workers on a real control plane; KEEP=1 leaves it running
@@ -62,15 +62,15 @@ demo: ## audit the examples, then fence stalled workers on a real control plane;
 
 .PHONY: test
 test: ## test the user's main path and every guard, and print a table of results
-	@hack/run-suites.sh $(GROUP_main)
+	@hack/test/run-suites.sh $(GROUP_main)
 
 .PHONY: test-group
 test-group: ## run one group of suites: GROUP=stores; without GROUP, list the groups
-	@hack/run-suites.sh $(or $(GROUP_$(GROUP)),$(error GROUP must be one of: $(TEST_GROUPS)))
+	@hack/test/run-suites.sh $(or $(GROUP_$(GROUP)),$(error GROUP must be one of: $(TEST_GROUPS)))
 
 .PHONY: test-all
 test-all: ## run every group; takes hours
-	@hack/run-suites.sh $(foreach group,$(TEST_GROUPS),$(GROUP_$(group)))
+	@hack/test/run-suites.sh $(foreach group,$(TEST_GROUPS),$(GROUP_$(group)))
 
 .PHONY: build-tests
 build-tests: ## compile the program and all Rust tests
@@ -79,7 +79,7 @@ build-tests: ## compile the program and all Rust tests
 
 .PHONY: check
 check: ## run formatting, clippy, the unit tests and one part's server tests: PART=postgres; without PART, list the parts
-	@hack/check.sh '$(PART)'
+	@hack/test/check.sh '$(PART)'
 
 .PHONY: test-fast
 test-fast: ## run the tests that need only Rust
@@ -87,58 +87,58 @@ test-fast: ## run the tests that need only Rust
 
 .PHONY: test-scripts
 test-scripts: ## test the set-up scripts, and that the version is that of no recorded release
-	@hack/scripts-test.sh
+	@hack/test/scripts.sh
 
 .PHONY: test-alerts
 test-alerts: ## test the chart's alerts with promtool
-	@hack/deps.sh $@
-	hack/alerts-test.sh
+	@hack/setup/deps.sh $@
+	hack/test/alerts.sh
 
 .PHONY: test-gitops
 test-gitops: ## test the health checks for Argo CD and Flux
-	@hack/deps.sh $@
-	hack/gitops-test.sh
+	@hack/setup/deps.sh $@
+	hack/test/gitops.sh
 
 # The stores' suites run the program, which Cargo builds only for the root package's tests. So each starts with $(BUILD).
 .PHONY: test-postgres
 test-postgres: ## test on real PostgreSQL servers
-	@hack/deps.sh $@
-	@hack/build-clients.sh python
+	@hack/setup/deps.sh $@
+	@hack/setup/build-clients.sh python
 	$(BUILD)
 	$(call SERVER_TESTS,postgres,6) $(MAIN_TESTS)
 
 .PHONY: test-postgres-extended
 test-postgres-extended: ## test PostgreSQL under load, with other tools, and in its newest version
-	@hack/deps.sh $@
-	@hack/build-clients.sh python migrations
-	@hack/postgres/binaries.sh newest > /dev/null
+	@hack/setup/deps.sh $@
+	@hack/setup/build-clients.sh python migrations
+	@hack/servers/postgres/binaries.sh newest > /dev/null
 	$(BUILD)
 	$(call SERVER_TESTS,postgres,6) $(EXTENDED_TESTS)
 
 .PHONY: test-postgres-all
 test-postgres-all: ## test on every supported major version of PostgreSQL
-	@hack/deps.sh $@
-	@hack/build-clients.sh python
+	@hack/setup/deps.sh $@
+	@hack/setup/build-clients.sh python
 	$(BUILD)
 	$(TEST) --test postgres servers:: -- --ignored
 	for major in 14 15 16 17 18; do POSTGRES_MAJOR=$$major $(TEST) --test postgres -- shared:: --skip shared::keys:: --skip shared::tables:: || exit; done
 
 .PHONY: test-postgres-tools
 test-postgres-tools: ## run pg_upgrade, pg_repack, Flyway and Liquibase against a guarded database
-	@hack/deps.sh $@
-	@hack/build-clients.sh java-migrations
+	@hack/setup/deps.sh $@
+	@hack/setup/build-clients.sh java-migrations
 	$(BUILD)
 	$(call SERVER_TESTS,postgres,2) --ignored tools::
 
 .PHONY: test-mysql
 test-mysql: ## test on real MariaDB servers
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	$(call SERVER_TESTS,mysql,4) $(MAIN_TESTS)
 
 .PHONY: test-mysql-extended
 test-mysql-extended: ## test MariaDB under load, and with other tools
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	$(call SERVER_TESTS,mysql,4) $(EXTENDED_TESTS)
 	$(call SERVER_TESTS,mysql,2) --ignored --skip mysql_only_
@@ -146,132 +146,132 @@ test-mysql-extended: ## test MariaDB under load, and with other tools
 MYSQL_VERSIONS := 8.4 9.6
 .PHONY: test-mysql-all
 test-mysql-all: ## run all tests of the MySQL guard on MySQL 8.4 and 9.6
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	for version in $(MYSQL_VERSIONS); do \
-	  MYSQL_SERVER=$$(hack/mysql/server.sh $$version) && MYSQL_DUMP=$$(hack/mysql/server.sh $$version mysqldump) && export MYSQL_SERVER MYSQL_DUMP && \
+	  MYSQL_SERVER=$$(hack/servers/mysql/server.sh $$version) && MYSQL_DUMP=$$(hack/servers/mysql/server.sh $$version mysqldump) && export MYSQL_SERVER MYSQL_DUMP && \
 	  $(call SERVER_TESTS,mysql,4) --include-ignored || exit; \
 	done
 
 .PHONY: test-redis
 test-redis: ## test on real Redis servers
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	$(call SERVER_TESTS,redis,2) $(MAIN_TESTS)
 
 .PHONY: test-redis-extended
 test-redis-extended: ## test the Redis guard with the clients of four languages
-	@hack/deps.sh $@
-	@hack/build-clients.sh redis
+	@hack/setup/deps.sh $@
+	@hack/setup/build-clients.sh redis
 	$(BUILD)
 	$(call SERVER_TESTS,redis,2) $(EXTENDED_TESTS)
 
 .PHONY: test-redis-all
 test-redis-all: ## run the Redis suite on Valkey
-	valkey=$$(hack/redis/valkey.sh) && REDIS_SERVER=$$valkey $(MAKE) test-redis test-redis-extended
+	valkey=$$(hack/servers/redis/valkey.sh) && REDIS_SERVER=$$valkey $(MAKE) test-redis test-redis-extended
 
 .PHONY: test-clients
 test-clients: ## test the worker libraries, their examples and the recipes on real servers
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	hack/clients-test.sh
 
 .PHONY: test-clients-core
 test-clients-core: ## run the core scenarios with every worker library
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	hack/clients-test.sh -m core
 
 .PHONY: test-clients-mysql
 test-clients-mysql: ## run the worker libraries' scenarios on MySQL 8.4 and 9.6
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	for version in $(MYSQL_VERSIONS); do \
-	  server=$$(hack/mysql/server.sh $$version) && MYSQL_SERVER=$$server CLIENTS_ALL=1 hack/clients-test.sh -k 'test_mysql or on_mysql' || exit; \
+	  server=$$(hack/servers/mysql/server.sh $$version) && MYSQL_SERVER=$$server CLIENTS_ALL=1 hack/clients-test.sh -k 'test_mysql or on_mysql' || exit; \
 	done
 
 .PHONY: test-clients-all
 test-clients-all: ## run every scenario with every integration of the worker libraries, and with other framework versions
-	@hack/deps.sh test-clients
+	@hack/setup/deps.sh test-clients
 	$(BUILD)
 	CLIENTS_ALL=1 hack/clients-test.sh
 
 .PHONY: test-clients-released
 test-clients-released: ## run every scenario with the released worker libraries against the current guards
-	@hack/deps.sh test-clients
+	@hack/setup/deps.sh test-clients
 	$(BUILD)
 	for commit in $(RELEASES); do \
-	  files=$$(hack/released-files.sh $$commit) || exit; \
+	  files=$$(hack/setup/released-files.sh $$commit) || exit; \
 	  [ ! -d "$$files/clients" ] || CLIENTS_RELEASE=$$commit hack/clients-test.sh || exit; \
 	done
 
 .PHONY: test-differential
 test-differential: ## play a minute of random histories against guarded and unguarded databases, and compare the results
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	hack/differential.sh --seeds 9-11,27
+	hack/test/differential.sh --seeds 9-11,27
 
 .PHONY: test-differential-all
 test-differential-all: ## the same with more histories, and also on MySQL 8.4
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	hack/differential.sh --seeds 1-48
-	MYSQL_SERVER=$$(hack/mysql/server.sh 8.4) && export MYSQL_SERVER && hack/differential.sh --stores mysql --seeds 1-36
+	hack/test/differential.sh --seeds 1-48
+	MYSQL_SERVER=$$(hack/servers/mysql/server.sh 8.4) && export MYSQL_SERVER && hack/test/differential.sh --stores mysql --seeds 1-36
 
 .PHONY: test-differential-detection
 test-differential-detection: ## check that those histories find the known faults of release 812825b
-	@hack/deps.sh $@
-	older=$$(hack/older-release.sh 812825b) && hack/differential.sh --release "$$older" --stores mysql --seeds 1,15,49 \
-	  --expect wrong-result replica-stops failure-after-login-change failure-after-rename
+	@hack/setup/deps.sh $@
+	$(BUILD)
+	hack/test/differential-detection.sh
 
 .PHONY: test-drill
 test-drill: ## drill correct workers and their defective twins on PostgreSQL, MariaDB, Redis and an HTTP service
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	hack/drill-test.sh -m 'not slow'
+	hack/test/drill.sh -m 'not slow'
 
 .PHONY: test-drill-all
 test-drill-all: ## the same with every twin on every store and on MongoDB, and with each correct worker 20 times
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	hack/drill-test.sh
+	hack/test/drill.sh
 
 .PHONY: test-helm
 test-helm: ## test the rendered chart, and the audit of charts and kustomizations
-	@hack/deps.sh $@
-	@hack/build-tools.sh > /dev/null
+	@hack/setup/deps.sh $@
+	@hack/setup/build-tools.sh > /dev/null
 	$(call SERVER_TESTS,helm,2)
 
 # Many control planes run at once. With one thread each, they spend less CPU time on waking up.
 .PHONY: test-cluster
 test-cluster: ## test on a real control plane
-	@hack/deps.sh $@
-	@hack/build-tools.sh > /dev/null
-	@hack/build-clients.sh python python-library
+	@hack/setup/deps.sh $@
+	@hack/setup/build-tools.sh > /dev/null
+	@hack/setup/build-clients.sh python python-library
 	GOMAXPROCS=1 $(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS)) $(MAIN_TESTS)
 
 .PHONY: test-cluster-extended
 test-cluster-extended: ## test the operator with other clients and lock services, and the commands that inspect a cluster
-	@hack/deps.sh $@
-	@hack/build-tools.sh > /dev/null
-	@hack/build-clients.sh python python-library go java java-library lock-services drivers
+	@hack/setup/deps.sh $@
+	@hack/setup/build-tools.sh > /dev/null
+	@hack/setup/build-clients.sh python python-library go java java-library lock-services drivers
 	GOMAXPROCS=1 $(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS)) $(EXTENDED_TESTS)
 
 .PHONY: test-controllers
 test-controllers: ## test the guards with kube-controller-manager
-	@hack/deps.sh $@
-	@hack/build-tools.sh --with-controller-manager > /dev/null
+	@hack/setup/deps.sh $@
+	@hack/setup/build-tools.sh --with-controller-manager > /dev/null
 	$(call SERVER_TESTS,cluster,2) --ignored --skip compat::
 
 .PHONY: test-compat
 test-compat: ## upgrade and roll back 812825b with its binary
-	@hack/deps.sh test-cluster
-	@hack/build-tools.sh > /dev/null
-	OLDER_RELEASE=$$(hack/older-release.sh 812825b) && export OLDER_RELEASE && $(call SERVER_TESTS,cluster,2) --ignored compat::
+	@hack/setup/deps.sh test-cluster
+	@hack/setup/build-tools.sh > /dev/null
+	OLDER_RELEASE=$$(hack/setup/older-release.sh 812825b) && export OLDER_RELEASE && $(call SERVER_TESTS,cluster,2) --ignored compat::
 
 .PHONY: test-demo
 test-demo: ## check the demo's output and clean-up
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	hack/demo/test.sh
 
 .PHONY: test-api
@@ -281,13 +281,13 @@ test-api: ## check rustdoc's warnings, and compare the library's public API with
 
 .PHONY: test-install
 test-install: ## from outside the checkout, run `cargo install --git` and build a worker with each Cargo feature
-	@hack/deps.sh $@
-	hack/install-test.sh
+	@hack/setup/deps.sh $@
+	hack/test/install.sh
 
 .PHONY: test-oldest
 test-oldest: ## test on the oldest supported Kubernetes, and with Helm 3
-	@hack/deps.sh $@
-	@hack/test-oldest.sh
+	@hack/setup/deps.sh $@
+	@hack/test/oldest.sh
 
 .PHONY: test-newest
 test-newest: ## run test-cluster on the newest supported Kubernetes, even if that has to be compiled
@@ -295,77 +295,77 @@ test-newest: ## run test-cluster on the newest supported Kubernetes, even if tha
 
 .PHONY: test-pods
 test-pods: ## run the quickstart with real pods: install the chart, and see a stalled pod refused; needs what e2e needs
-	hack/e2e.sh quickstart
+	hack/e2e/run.sh quickstart
 
 .PHONY: e2e
 e2e: ## test the image and the chart with real pods; needs root, or a disposable cluster in E2E_CONTEXT
-	hack/e2e.sh
+	hack/e2e/run.sh
 
 .PHONY: e2e-release
 e2e-release: ## the same, with the optimised static binary that a release ships
-	E2E_IMAGE=release FENCEDLOCK_PROFILE=dist hack/e2e.sh
+	E2E_IMAGE=release FENCEDLOCK_PROFILE=dist hack/e2e/run.sh
 
 .PHONY: site
 site: ## check all links, and build the manual into target/site; with HOMEPAGE=https://…, links to other files lead there
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	hack/site/build.sh
 
 .PHONY: install
 install: ## on Linux, compile one static binary: install it as the CLI, and leave it for hack/Containerfile and `make image`
-	program=$$(FENCEDLOCK_PROFILE=$(PROFILE) hack/program.sh --install) && cp "$$program" target/image/fencedlock
+	program=$$(FENCEDLOCK_PROFILE=$(PROFILE) hack/build/program.sh --install) && cp "$$program" target/image/fencedlock
 
 .PHONY: image
 image: ## build the container image without Docker, as an OCI tar; PROFILE=fast does not optimise
-	FENCEDLOCK_PROFILE=$(PROFILE) hack/image.sh
+	FENCEDLOCK_PROFILE=$(PROFILE) hack/build/image.sh
 
 # The release scripts read REGISTRY, URL and their other settings from the environment, where make puts its arguments.
 .PHONY: version
 version: ## set the version everywhere, and give it the changelog's unreleased changes: VERSION=1.2.3
-	python3 hack/version.py set '$(VERSION)'
+	python3 hack/release/version.py set '$(VERSION)'
 
 .PHONY: next-version
 next-version: ## set the version everywhere, and leave the changelog open: VERSION=1.2.4
-	python3 hack/version.py next '$(VERSION)'
+	python3 hack/release/version.py next '$(VERSION)'
 
 .PHONY: program
 program: ## build this machine's binary of a release into target/programs, for `make dist PROGRAMS=…` on another machine
-	FENCEDLOCK_PROFILE=dist hack/dist-program.sh target/programs
+	FENCEDLOCK_PROFILE=dist hack/release/dist-program.sh target/programs
 
 .PHONY: dist
 dist: ## build the release files into target/dist; REGISTRY=… and URL=https://… say where they will be published
-	@hack/deps.sh $@
-	FENCEDLOCK_PROFILE=dist hack/dist.sh
+	@hack/setup/deps.sh $@
+	FENCEDLOCK_PROFILE=dist hack/release/dist.sh
 
 .PHONY: publishable
 publishable: ## check the settings of `make publish`, the version and the changelog; TAG=v1.2.3 must match the version
-	@hack/publish.sh --check
+	@hack/release/publish.sh --check
 
 .PHONY: publish
 publish: publishable ## build the release files, and push the image and the chart: REGISTRY=… URL=https://… [SIGN=KEY]
 	@$(MAKE) --no-print-directory dist
-	hack/publish.sh
+	hack/release/publish.sh
 
 .PHONY: publish-github
 publish-github: ## upload target/dist as the GitHub release of this version
-	hack/publish-github.sh
+	hack/release/publish-github.sh
 
 .PHONY: publish-library
 publish-library: ## upload a worker library from target/dist, if its credentials are set: LIBRARY=python, java, node or ruby
-	hack/publish-library.sh '$(LIBRARY)'
+	hack/release/publish-library.sh '$(LIBRARY)'
 
 .PHONY: test-publish
 test-publish: ## publish to a registry on the loopback address, and install from it on a real control plane
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	hack/publish-test.sh
+	hack/release/publish-test.sh
 
 .PHONY: test-dist
 test-dist: ## install and upgrade from the release files and from a registry, and check that they are reproducible; needs root. PROFILE=fast does not optimise
-	FENCEDLOCK_PROFILE=$(or $(PROFILE),dist) hack/dist-test.sh
+	FENCEDLOCK_PROFILE=$(or $(PROFILE),dist) hack/release/dist-test.sh
 
 .PHONY: advisories
 advisories: ## check the crates against the RustSec advisory database; needs internet access
-	hack/lint.sh advisories
+	hack/lint/run.sh advisories
 
 .PHONY: bench
 bench: ## run all benchmarks; writes benches/results/latest.json
@@ -374,8 +374,8 @@ bench: ## run all benchmarks; writes benches/results/latest.json
 .PHONY: test-benches
 test-benches: export FENCEDLOCK_BENCH_TINY := 1
 test-benches: ## run every benchmark once at a tiny size, without optimisation; saves no result
-	@hack/deps.sh $@ test-clients
-	@hack/build-tools.sh > /dev/null
+	@hack/setup/deps.sh $@ test-clients
+	@hack/setup/build-tools.sh > /dev/null
 	$(BUILD_PEER)
 	$(TEST) --no-fail-fast --bench '*'
 	$(TEST) --bench controllers -- rbac
@@ -387,12 +387,12 @@ bench-locks: tools ## measure the operator with 10,000 locks, or only LOCKS=many
 
 .PHONY: bench-fleet
 bench-fleet: tools ## measure 1,000 PostgreSQL and 100 MySQL boundaries, or the parts in FLEET (benches/README.md); writes benches/results/latest.json
-	@hack/deps.sh bench-postgres bench-mysql
+	@hack/setup/deps.sh bench-postgres bench-mysql
 	$(BENCH) fleet -- $(FLEET)
 
 .PHONY: bench-audit
 bench-audit: ## measure the audit of 10,000 and 100,000 manifests, and of source code; writes benches/results/latest.json
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BENCH) audit
 
 .PHONY: bench-objects
@@ -406,93 +406,71 @@ bench-controllers: tools ## measure the overhead and failover time of the Servic
 
 .PHONY: bench-postgres
 bench-postgres: tools ## measure writes, holds and takeovers with the PostgreSQL guard; writes benches/results/latest.json
-	@hack/deps.sh $@ test-clients
+	@hack/setup/deps.sh $@ test-clients
 	$(BENCH) postgres
 
 .PHONY: bench-mysql
 bench-mysql: ## measure writes, takes and holds on MariaDB and MySQL 8.4, and the guard's memory; writes benches/results/latest.json
-	@hack/deps.sh $@ test-clients
+	@hack/setup/deps.sh $@ test-clients
 	$(BENCH) mysql -- writes holds counts
-	MYSQL_SERVER=$$(hack/mysql/server.sh 8.4) && export MYSQL_SERVER && $(BENCH) mysql -- writes takes holds memory
+	MYSQL_SERVER=$$(hack/servers/mysql/server.sh 8.4) && export MYSQL_SERVER && $(BENCH) mysql -- writes takes holds memory
 
 .PHONY: bench-redis
 bench-redis: ## measure the overhead of the Redis guard; writes benches/results/latest.json
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BENCH) redis
 
 .PHONY: bench-drill
 bench-drill: ## measure what a drill adds to the user's commands at each point; writes benches/results/latest.json
-	@hack/deps.sh bench-redis
+	@hack/setup/deps.sh bench-redis
 	$(BENCH) drill
 
 SEED ?= 1
 STEPS ?= 1000
 # Two cores need an optimised binary. It is not the static one, whose clock libfaketime cannot change.
-CAMPAIGN_ALL := $(CARGO) build --locked --release && hack/campaign.sh --all --binary $(TARGET_DIR)/release/fencedlock
+CAMPAIGN_ALL := $(CARGO) build --locked --release && hack/test/campaign.sh --all --binary $(TARGET_DIR)/release/fencedlock
 .PHONY: campaign
 campaign: ## run randomized fault injection against real servers: SEED=1 STEPS=1000
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(CAMPAIGN_ALL) --seed $(SEED) --steps $(STEPS)
 
 .PHONY: campaign-routine
 campaign-routine: ## run random routine operations against real servers, and check that they raise no alarm: SEED=1 STEPS=1000
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(CARGO) build --locked --release
-	hack/campaign.sh --routine --binary $(TARGET_DIR)/release/fencedlock --seed $(SEED) --steps $(STEPS)
+	hack/test/campaign.sh --routine --binary $(TARGET_DIR)/release/fencedlock --seed $(SEED) --steps $(STEPS)
 
 .PHONY: test-campaign
 test-campaign: ## run two minutes of fault injection with a fixed seed
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	hack/campaign.sh --seed 28 --steps 120
+	hack/test/campaign.sh --seed 28 --steps 120
 
 .PHONY: test-campaign-all
 test-campaign-all: ## the same, with every kind of lock and fault
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(CAMPAIGN_ALL) --seed 453 --steps 120
-	hack/campaign.sh --binary $(TARGET_DIR)/release/fencedlock --locks j,k --seed 1 --steps 120
+	hack/test/campaign.sh --binary $(TARGET_DIR)/release/fencedlock --locks j,k --seed 1 --steps 120
 
 .PHONY: test-campaign-upgrade
 test-campaign-upgrade: ## inject faults during an upgrade from each earlier release
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
 	for commit in $(RELEASES); do \
-	  older=$$(hack/older-release.sh $$commit) && hack/campaign.sh --seed 21 --steps 100 --upgrade-from "$$older" || exit; \
+	  older=$$(hack/setup/older-release.sh $$commit) && hack/test/campaign.sh --seed 21 --steps 100 --upgrade-from "$$older" || exit; \
 	done
 
-CAMPAIGN_MYSQL := hack/campaign.sh --locks f,i --faults steal,steal,steal,forget-mysql --steps 7
-CAMPAIGN_CONTROLLER := hack/campaign.sh --locks d --faults foreign-holder,restart-unseen --steps 2
-CAMPAIGN_STANDBY := hack/campaign.sh --locks i --faults promote-lost-replica --steps 1
-CAMPAIGN_CASCADE := hack/campaign.sh --locks a,e --faults promote-cascade --steps 1
-CAMPAIGN_NETWORK := hack/campaign.sh --locks d --faults lose-network,delete-cut-off --steps 2
 .PHONY: test-campaign-detection
 test-campaign-detection: ## check that fault injection finds the known faults of earlier releases, and none in this code
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	older=$$(hack/older-release.sh 5c6c9cb) && \
-	  $(CAMPAIGN_MYSQL) --release "$$older" --expect f:update-lost i:update-lost i:false-green i:epoch-repeated && \
-	  $(CAMPAIGN_CONTROLLER) --release "$$older" --expect d:still-admitted d:kept-out
-	older=$$(hack/older-release.sh 812825b) && $(CAMPAIGN_STANDBY) --release "$$older" --expect i:false-green
-	$(CAMPAIGN_STANDBY)
-	$(CAMPAIGN_MYSQL)
-	$(CAMPAIGN_CONTROLLER)
-	older=$$(hack/older-release.sh 812825b) && $(CAMPAIGN_NETWORK) --release "$$older" --expect d:false-green
-	$(CAMPAIGN_NETWORK)
-	older=$$(hack/older-release.sh 92b3672) && $(CAMPAIGN_CASCADE) --release "$$older" --expect e:promotion-unnoticed
-	$(CAMPAIGN_CASCADE)
+	hack/test/campaign-detection.sh
 
-ROUTINE := hack/campaign.sh --routine
 .PHONY: test-campaign-routine
 test-campaign-routine: ## check that routine operations show the false alarms of release 92b3672, and none in this code
-	@hack/deps.sh $@
+	@hack/setup/deps.sh $@
 	$(BUILD)
-	older=$$(hack/older-release.sh 92b3672) && \
-	  $(ROUTINE) --release "$$older" --locks a --operations restart-postgres --steps 1 --expect a:RecoveryRequired && \
-	  $(ROUTINE) --release "$$older" --locks a --operations add-standby,add-standby,switch-postgres --steps 3 --expect a:verdict-lost && \
-	  $(ROUTINE) --release "$$older" --locks d --operations reset-connections --steps 8 --expect d:NotAPod && \
-	  $(ROUTINE) --release "$$older" --locks e --operations idle-jobs --steps 1 --expect e:NoClaimSeen && \
-	  $(ROUTINE) --release "$$older" --locks d --operations toggle-neighbour --steps 1 --expect d:BypassFound
-	$(ROUTINE) --seed 1 --steps 100
+	hack/test/campaign-routine.sh
 
 .PHONY: test-deep
 test-deep: ## check the models with longer histories; takes minutes
@@ -500,7 +478,7 @@ test-deep: ## check the models with longer histories; takes minutes
 
 .PHONY: fuzz
 fuzz: ## fuzz each of our four parsers for ten minutes; needs a C++ compiler
-	hack/fuzz.sh
+	hack/test/fuzz.sh
 
 .PHONY: lint
 lint: lint-rust lint-others ## check formatting, clippy, licences, spelling, links, shell, Go, Python, Java, JavaScript and Ruby
@@ -512,8 +490,8 @@ lint-rust:
 
 .PHONY: lint-others
 lint-others:
-	@hack/deps.sh $@
-	hack/lint.sh
+	@hack/setup/deps.sh $@
+	hack/lint/run.sh
 
 .PHONY: test-features
 test-features: ## run clippy on the Cargo features that users can select alone
@@ -523,8 +501,8 @@ test-features: ## run clippy on the Cargo features that users can select alone
 
 .PHONY: tools
 tools: ## download or build the control plane, Helm and the test helpers
-	@hack/deps.sh $@
-	@hack/build-tools.sh > /dev/null
+	@hack/setup/deps.sh $@
+	@hack/setup/build-tools.sh > /dev/null
 
 .PHONY: generate
 generate: ## regenerate the CRDs, the reference pages, the chart's README and the demo's manifests
@@ -534,7 +512,7 @@ generate: ## regenerate the CRDs, the reference pages, the chart's README and th
 	GENERATE=1 $(TEST) --lib is_current
 	hack/demo/render.sh rights > hack/demo/rights.yaml
 	hack/demo/render.sh writers > hack/demo/writers.yaml
-	python3 hack/chart_readme.py
+	python3 hack/build/chart_readme.py
 
 .PHONY: clean
 clean: ## remove build output and downloaded tools

@@ -1,4 +1,4 @@
-//! Runs libFuzzer on the target that `FUZZ_TARGET` names. `hack/fuzz.sh` builds and starts it.
+//! Runs libFuzzer on the target that `FUZZ_TARGET` names. `hack/test/fuzz.sh` builds and starts it.
 
 #![no_main]
 

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # The tests build the libraries that they need.
-hack/build-clients.sh libraries
+hack/setup/build-clients.sh libraries
 FENCEDLOCK=$(realpath "${FENCEDLOCK:-${CARGO_TARGET_DIR:-target}/debug/fencedlock}")
 export FENCEDLOCK
 # The examples and recipes belong to the current version.

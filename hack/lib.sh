@@ -91,7 +91,7 @@ system_postgres() {
 }
 
 # Prints the newest supported Kubernetes version, such as 1.37.
-pinned_kubernetes() { sed -nE 's/^\tk8s\.io\/kubernetes v(1\.[0-9]+)\..*/\1/p' "$repository/hack/controlplane/go.mod"; }
+pinned_kubernetes() { sed -nE 's/^\tk8s\.io\/kubernetes v(1\.[0-9]+)\..*/\1/p' "$repository/hack/pins/controlplane/go.mod"; }
 
 # Prints the oldest supported Kubernetes version.
 oldest_kubernetes() { sed -nE 's/^kubeVersion: ">=([0-9]+\.[0-9]+).*/\1/p' "$repository/charts/fencedlock/Chart.yaml"; }

@@ -55,7 +55,7 @@ jobs:
           cache: pods
       # The suites prefer a Helm on the PATH, and the runner's is version 3. Without it they install version 4.
       - run: type -aP helm | xargs --no-run-if-empty sudo rm --force
-      - run: sudo env "PATH=$PATH" hack/deps.sh e2e
+      - run: sudo env "PATH=$PATH" hack/setup/deps.sh e2e
       - run: kind create cluster --name e2e
       - run: .ci/run pods
         env:

@@ -81,7 +81,7 @@ jobs:
           path: target/programs
       # An artifact loses its permissions.
       - run: chmod +x "$FENCEDLOCK_PROGRAM"
-      - run: sudo env "PATH=$PATH" hack/deps.sh e2e
+      - run: sudo env "PATH=$PATH" hack/setup/deps.sh e2e
       - run: go run sigs.k8s.io/kind@v0.30.0 create cluster --name e2e
       - run: make test-pods E2E_IMAGE=release E2E_CONTEXT=kind-e2e
 

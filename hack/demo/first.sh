@@ -11,13 +11,13 @@ trap 'exit 143' TERM
 
 say() { printf 'demo: %s\n' "$*" >&2; }
 
-hack/deps.sh demo
+hack/setup/deps.sh demo
 
 say "building fencedlock and an example controller: about 6 minutes on two cores, the first time only"
 "${CARGO:-cargo}" build --locked --quiet --workspace --bins --example controller &
 build=$!
 # The control plane is downloaded while the compiler runs.
-hack/build-tools.sh --for-demo > /dev/null
+hack/setup/build-tools.sh --for-demo > /dev/null
 until timeout 30 tail --pid="$build" -s 0.2 -f /dev/null; do say "still building, $SECONDS s so far"; done
 wait "$build" || { build=''; say "the build failed; the compiler's message is above"; exit 1; }
 build=''

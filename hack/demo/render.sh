@@ -3,7 +3,7 @@
 # usage: render.sh [rights|writers] > hack/demo/NAME.yaml
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-tools=$(hack/build-tools.sh --only=helm) && eval "$tools"
+tools=$(hack/setup/build-tools.sh --only=helm) && eval "$tools"
 case ${1:-rights} in
   rights) options=(--show-only templates/serviceaccount.yaml --show-only templates/rbac.yaml --set guard.named=true) ;;
   writers) options=(--show-only templates/writers.yaml --set 'guard.writers[0].serviceAccount=demo/web-controller,guard.writers[0].lock=demo/web-controller') ;;

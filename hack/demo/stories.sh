@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=hack/lib.sh
 . hack/lib.sh
 
-tools=$(hack/build-tools.sh --for-demo) && eval "$tools"
+tools=$(hack/setup/build-tools.sh --for-demo) && eval "$tools"
 binary=${CARGO_TARGET_DIR:-target}/debug/fencedlock
 work=$(mktemp -d "${TMPDIR:-/tmp}/fencedlock-demo.XXXXXX")
 # The database server runs as a user of its own, who has to reach its files.
@@ -128,7 +128,7 @@ printf '$ fencedlock status ledger-import --fixes\n'
 
 step "First story: PostgreSQL. Start a server, and give the operator its URL in a Secret"
 mkfifo "$work/pg-input" "$work/pg-ready"
-hack/postgres/server.sh "$data" < "$work/pg-input" > "$work/pg-ready" 2> "$work/pg.log" &
+hack/servers/postgres/server.sh "$data" < "$work/pg-input" > "$work/pg-ready" 2> "$work/pg.log" &
 database=$!
 exec 4> "$work/pg-input"
 read -r _ port < "$work/pg-ready" || { echo "demo: PostgreSQL did not start:" >&2; cat "$work/pg.log" >&2; exit 1; }

@@ -64,7 +64,7 @@ kept() {
   env "${1#*export }" "$FENCEDLOCK_TOOLS/kubectl" get fencedlocks | grep ledger-import > /dev/null
 }
 
-settings=$(hack/build-tools.sh --for-demo) && eval "$settings"
+settings=$(hack/setup/build-tools.sh --for-demo) && eval "$settings"
 interrupted 2 'takes the lock' true
 KEEP=1 interrupted 3 'export KUBECONFIG=' kept
 

@@ -4,12 +4,12 @@
 # usage: [HOMEPAGE=…] [TAG=…] hack/site/build.sh      links to files outside docs/ lead to HOMEPAGE at TAG, or else to a local server
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-# shellcheck source=hack/release.sh
-. hack/release.sh
+# shellcheck source=hack/release/settings.sh
+. hack/release/settings.sh
 export PYTHONUTF8=1
 
 python3 hack/site/links.py
-hack/build-clients.sh site
+hack/setup/build-clients.sh site
 tools=$PWD/.cache/clients/site
 files_url=${HOMEPAGE:+$HOMEPAGE/blob/${TAG:-HEAD}} preview=http://127.0.0.1:8000
 project=$(mktemp --directory)

@@ -167,10 +167,10 @@ def main() -> int:
     one.add_argument("--binary", type=Path, required=True, help="the program fencedlock")
     scope = one.add_mutually_exclusive_group()
     scope.add_argument("--all", action="store_true", help="add every optional web tier and fault, and the locks e to i")
-    scope.add_argument("--upgrade-from", type=release, help="begin with what hack/older-release.sh prints, and upgrade while owners change")
+    scope.add_argument("--upgrade-from", type=release, help="begin with what hack/setup/older-release.sh prints, and upgrade while owners change")
     scope.add_argument("--routine", action="store_true", help="run routine operations instead of faults, with every lock")
     one.add_argument("--operations", type=partial(names, OPERATIONS), default=(), help="with --routine, run only these operations, in turn")
-    one.add_argument("--release", type=release, help="test what hack/older-release.sh prints, instead of the binary and this chart")
+    one.add_argument("--release", type=release, help="test what hack/setup/older-release.sh prints, instead of the binary and this chart")
     one.add_argument("--locks", type=partial(names, ALL_LOCKS + CHECKED_LOCKS), default=(), help="run only these locks, such as d,i")
     faults = [fault for fault in (*FAULTS, *EXTRA_FAULTS, *SLOW_FAULTS) if fault]
     one.add_argument("--faults", type=partial(names, faults), default=(), help="inject only these faults, in turn")

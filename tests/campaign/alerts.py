@@ -25,7 +25,7 @@ def fetch(port_number: int, path: str) -> bytes:
 
 
 class Prometheus:
-    """Records each alert that begins to fire. hack/campaign.sh names the program in CAMPAIGN_PROMETHEUS."""
+    """Records each alert that begins to fire. hack/test/campaign.sh names the program in CAMPAIGN_PROMETHEUS."""
 
     def __init__(self, folder: Path, logs: Path, rules: Path, operator_ports: Iterable[int], history: History) -> None:
         self._port, self._history = port(), history

@@ -39,7 +39,7 @@ class Snapshot:
 
 
 class Disk:
-    """A folder with a file system of its own, in the campaign's own mount namespace (hack/campaign.sh). Only root can have that."""
+    """A folder with a file system of its own, in the campaign's own mount namespace (hack/test/campaign.sh). Only root can have that."""
 
     def __init__(self, folder: Path, mebibytes: int) -> None:
         folder.mkdir()

@@ -11,7 +11,7 @@ from pathlib import Path
 from campaign.process import Process, port
 
 CUT = os.environ.get("CAMPAIGN_CUT", "")
-"""The set of ports whose packets are dropped, in the campaign's own network namespace (hack/campaign.sh). Only root can have that."""
+"""The set of ports whose packets are dropped, in the campaign's own network namespace (hack/test/campaign.sh). Only root can have that."""
 
 
 class Way(Process):

@@ -75,7 +75,7 @@ class Release:
 
     @classmethod
     def of(cls, folder: Path) -> Release:
-        """The release in a folder that hack/older-release.sh prints."""
+        """The release in a folder that hack/setup/older-release.sh prints."""
         return cls(folder / "fencedlock", folder / "chart")
 
     @property

@@ -1,4 +1,4 @@
-"""Installs the packages of hack/build-clients.sh outside the checkout, and starts the workers that use them."""
+"""Installs the packages of hack/setup/build-clients.sh outside the checkout, and starts the workers that use them."""
 
 import functools
 import importlib
@@ -20,7 +20,7 @@ RELEASE = os.environ.get("CLIENTS_RELEASE")
 IS_BEFORE_92B3672 = RELEASE in ("5c6c9cb", "812825b")
 # Whether every integration runs every scenario.
 ALL = bool(os.environ.get("CLIENTS_ALL"))
-SOURCES = (Path(run(ROOT / "hack/released-files.sh", RELEASE).strip()) if RELEASE else ROOT) / "clients"
+SOURCES = (Path(run(ROOT / "hack/setup/released-files.sh", RELEASE).strip()) if RELEASE else ROOT) / "clients"
 WORKERS = SOURCES / "workers" if RELEASE else Path(__file__).parent / "workers"
 JAVA = ("java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx300m")
 JARS = f"{CLIENTS}/libraries/lib/*"
@@ -63,7 +63,7 @@ def languages() -> dict[str, Language]:
 
 @functools.cache
 def build(*names: str) -> None:
-    run(ROOT / "hack/build-clients.sh", *names)
+    run(ROOT / "hack/setup/build-clients.sh", *names)
 
 
 @functools.cache

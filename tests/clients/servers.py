@@ -99,7 +99,7 @@ class Postgres:
 
 @contextmanager
 def postgres(directory: Path, is_durable: bool = False) -> Iterator[Postgres]:
-    command = [ROOT / "hack/postgres/server.sh", directory / "postgres", f"fsync={'on' if is_durable else 'off'}", "max_connections=200"]
+    command = [ROOT / "hack/servers/postgres/server.sh", directory / "postgres", f"fsync={'on' if is_durable else 'off'}", "max_connections=200"]
     # The script stops its server when its standard input closes.
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as script:
         yield Postgres(int(script.stdout.readline().removeprefix("ready ")))
@@ -220,7 +220,7 @@ def mysql(directory: Path, is_durable: bool = False) -> Iterator[MySql]:
     options = [f"--innodb-flush-log-at-trx-commit={int(is_durable)}", "--character-set-server=utf8mb4"]
     if is_durable:
         options += ["--log-bin=binlog", "--sync-binlog=1", "--binlog-format=ROW"]
-    with process(ROOT / "hack/mysql/start.sh", socket_path.parent, port, *options) as child:
+    with process(ROOT / "hack/servers/mysql/start.sh", socket_path.parent, port, *options) as child:
         eventually("the socket", lambda: socket_path.exists() or child.poll() is not None)
         assert child.poll() is None, socket_path.with_name("log.err").read_text()
         wait_for_port(port, child)

@@ -94,7 +94,7 @@ async fn an_unmodified_client_go_elector_gets_its_epochs() {
     assert_eq!(restarted.next("epoch")["epoch"], 4);
 }
 
-/// Path of a client built by `hack/build-clients.sh`.
+/// Path of a client built by `hack/setup/build-clients.sh`.
 pub fn client_path(path: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join(".cache/clients")

@@ -355,7 +355,7 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
     assert!(fixture.write(&leader).await && fixture.write(&neighbour).await);
 }
 
-/// The pod's command runs as a process here. hack/e2e-init.sh runs it in a real pod.
+/// The pod's command runs as a process here. hack/e2e/init.sh runs it in a real pod.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     let lab = Lab::new().await;

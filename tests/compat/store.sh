@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../.."
 program=$(realpath "${1:-${CARGO_TARGET_DIR:-target}/debug/fencedlock}")
 version=$(git rev-parse --short=7 HEAD)
 out=$PWD/tests/compat/$version team=team-$version
-tools=$(hack/build-tools.sh) && eval "$tools"
+tools=$(hack/setup/build-tools.sh) && eval "$tools"
 export KUBEBUILDER_ASSETS PATH=$FENCEDLOCK_TOOLS:$PATH PGOPTIONS=--client-min-messages=error
 work=$(mktemp -d) data=$(mktemp -d) operator=''
 chmod 755 "$data"
@@ -42,7 +42,7 @@ hack/api/run.sh print > "$out/api.json"
 mkfifo "$work/in3" "$work/in4" "$work/ready3" "$work/ready4"
 controlplane --dir "$work/plane" < "$work/in3" > "$work/ready3" 2> "$work/plane.log" &
 exec 3> "$work/in3"
-hack/postgres/server.sh "$data" < "$work/in4" > "$work/ready4" 3>&- &
+hack/servers/postgres/server.sh "$data" < "$work/in4" > "$work/ready4" 3>&- &
 exec 4> "$work/in4"
 read -r _ < "$work/ready3"
 read -r _ port < "$work/ready4"

@@ -1,4 +1,4 @@
-"""The command line. hack/differential.sh provides what it needs."""
+"""The command line. hack/test/differential.sh provides what it needs."""
 
 from __future__ import annotations
 
@@ -103,9 +103,9 @@ def finding_name(text: str) -> str:
 
 def main() -> int:
     """Runs the suite."""
-    parser = argparse.ArgumentParser(prog="hack/differential.sh", description="Compares guarded with unguarded databases. See tests/differential/README.md.")
+    parser = argparse.ArgumentParser(prog="hack/test/differential.sh", description="Compares guarded with unguarded databases. See tests/differential/README.md.")
     parser.add_argument("--binary", type=Path, required=True, help="the fencedlock binary; the script passes the debug build")
-    parser.add_argument("--release", type=lambda folder: Release.of(Path(folder).resolve()), help="test the release that hack/older-release.sh prints instead")
+    parser.add_argument("--release", type=lambda folder: Release.of(Path(folder).resolve()), help="test the release that hack/setup/older-release.sh prints instead")
     parser.add_argument("--stores", nargs="+", choices=STORES, default=list(STORES), help="mysql is MariaDB, unless MYSQL_SERVER names a server")
     parser.add_argument("--seeds", type=seeds, default="1-4", help="such as 7 or 3,10-12; each seed is one history")
     parser.add_argument("--steps", type=int, default=300, help="the length of each history")

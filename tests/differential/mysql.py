@@ -112,7 +112,7 @@ class MySql(Store):
     def start(self) -> None:
         for server, folder in self._folders.items():
             options = ["--log-bin=binlog"] if server == PRIMARY else [*REPLICA_OPTIONS, *REPLICA_FILTERS[server]]
-            command = [str(ROOT / "hack/mysql/start.sh"), str(folder), str(self._ports[server]), *OPTIONS, *options]
+            command = [str(ROOT / "hack/servers/mysql/start.sh"), str(folder), str(self._ports[server]), *OPTIONS, *options]
             self._processes.append(Process(server, command, self._logs / f"{folder.name}.log"))
 
     def stop(self) -> None:

@@ -84,7 +84,7 @@ class Postgres(Store):
 
     def start(self) -> None:
         # The script stops the servers when its input ends, even if the suite is killed.
-        command = [str(ROOT / "hack/postgres/server.sh"), str(self._folder), *SETTINGS]
+        command = [str(ROOT / "hack/servers/postgres/server.sh"), str(self._folder), *SETTINGS]
         self._server = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd="/", start_new_session=True)
 
     def stop(self) -> None:

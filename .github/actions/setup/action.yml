@@ -29,5 +29,5 @@ runs:
           ~/.cargo/registry
           /usr/local/cargo/registry
           ~/.cache/go-build
-        key: ${{ inputs.cache }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml', 'hack/*/go.sum', 'hack/clients/*/*') }}
+        key: ${{ inputs.cache }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml', 'hack/**/go.sum', 'hack/clients/*/*') }}
         restore-keys: ${{ inputs.cache }}-

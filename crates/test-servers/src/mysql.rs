@@ -116,7 +116,7 @@ impl Server {
     }
 
     fn spawn(dir: &Path, port: u16, options: &[String]) -> Child {
-        let launcher = repository().join("hack/mysql/start.sh");
+        let launcher = repository().join("hack/servers/mysql/start.sh");
         let mut command = Command::new("setpriv");
         command
             .args(["--pdeathsig", "KILL"])

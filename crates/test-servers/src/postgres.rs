@@ -49,7 +49,7 @@ impl Server {
         // Beneath /tmp, because the server's user may not be allowed into the build directory.
         let dir =
             std::env::temp_dir().join(format!("fencedlock-postgres-{name}-{}", std::process::id()));
-        let mut child = Command::new(repository().join("hack/postgres/server.sh"))
+        let mut child = Command::new(repository().join("hack/servers/postgres/server.sh"))
             .arg(&dir)
             .args(settings)
             .stdin(Stdio::piped())
@@ -84,7 +84,7 @@ impl Server {
         line.trim().to_owned()
     }
 
-    /// Sends a command to `hack/postgres/server.sh` and returns the response.
+    /// Sends a command to `hack/servers/postgres/server.sh` and returns the response.
     pub fn command(&self, command: &str) -> String {
         writeln!(self.launcher.lock().unwrap().1, "{command}").unwrap();
         let response = self.line();

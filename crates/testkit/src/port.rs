@@ -9,7 +9,7 @@ use std::{
 use tokio::net::TcpSocket;
 
 /// Below the kernel's ephemeral range, so that no outgoing connection or bind to port 0 takes one, and below
-/// the range of `hack/postgres/server.sh`.
+/// the range of `hack/servers/postgres/server.sh`.
 const PORTS: Range<u16> = 10_300..12_000;
 
 /// Reserves a loopback TCP port until this process exits, so a server can also be restarted on it.

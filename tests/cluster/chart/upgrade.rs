@@ -31,7 +31,7 @@ fn installed_policies(plane: &ControlPlane) -> BTreeSet<String> {
 fn released_files() -> Vec<PathBuf> {
     let output = Command::new(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/hack/released-files.sh"
+        "/hack/setup/released-files.sh"
     ))
     .output()
     .unwrap();

@@ -202,7 +202,7 @@ impl Cluster {
 #[ignore = "needs the binary of 812825b: make test-compat"]
 async fn a_worker_keeps_writing_through_an_upgrade_and_a_rollback() {
     let release = PathBuf::from(
-        std::env::var_os("OLDER_RELEASE").expect("the output of hack/older-release.sh"),
+        std::env::var_os("OLDER_RELEASE").expect("the output of hack/setup/older-release.sh"),
     );
     let (older, newer) = (
         &*release.join("fencedlock"),

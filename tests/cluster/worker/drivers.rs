@@ -20,7 +20,7 @@ mod extended {
         let drivers = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/clients/drivers");
         assert!(
             Path::new(drivers).exists(),
-            "run hack/build-clients.sh drivers"
+            "run hack/setup/build-clients.sh drivers"
         );
         let lab = Lab::new().await;
         let db = Db::new().await;

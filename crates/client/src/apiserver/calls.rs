@@ -170,10 +170,10 @@ mod tests {
                 "{file}"
             );
         }
-        let tested = std::fs::read_to_string(format!("{root}/hack/oldest/go.mod")).unwrap();
+        let tested = std::fs::read_to_string(format!("{root}/hack/pins/oldest/go.mod")).unwrap();
         assert!(
             tested.contains(&format!("k8s.io/kubernetes v{oldest_supported_version}.")),
-            "hack/oldest/go.mod"
+            "hack/pins/oldest/go.mod"
         );
     }
 }

@@ -16,13 +16,16 @@ use super::{
 
 /// The samples of each figure, and their unit.
 fn run(part: &str) -> BTreeMap<String, (Vec<f64>, String)> {
-    let output = Command::new(repository().join("hack/holds-bench.sh"))
+    let output = Command::new(repository().join("hack/test/holds-bench.sh"))
         .arg(part)
         .env("FENCEDLOCK", program())
         .stderr(Stdio::inherit())
         .output()
         .unwrap();
-    assert!(output.status.success(), "hack/holds-bench.sh {part} failed");
+    assert!(
+        output.status.success(),
+        "hack/test/holds-bench.sh {part} failed"
+    );
 
     let figure = |line: &str| {
         let figure: Value = serde_json::from_str(line).unwrap();

@@ -27,7 +27,7 @@ pub fn python() -> PathBuf {
     let python = repository().join(".cache/clients/python/bin/python");
     assert!(
         python.exists(),
-        "{} is missing: run hack/build-clients.sh (or `make test`, which does)",
+        "{} is missing: run hack/setup/build-clients.sh (or `make test`, which does)",
         python.display()
     );
     python

@@ -231,7 +231,7 @@ func prepare(dir string, audit bool) (*plane, error) {
 func (p *plane) linkWrappers() error {
 	assets, err := filepath.Abs(os.Getenv(assetsVariable))
 	if err != nil || os.Getenv(assetsVariable) == "" {
-		return fmt.Errorf("%s has to name the directory of etcd and kube-apiserver; hack/build-tools.sh makes one", assetsVariable)
+		return fmt.Errorf("%s has to name the directory of etcd and kube-apiserver; hack/setup/build-tools.sh makes one", assetsVariable)
 	}
 	self, err := os.Executable()
 	if err != nil {

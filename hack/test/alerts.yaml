@@ -1,0 +1,430 @@
+# Each alert of the chart, firing and silent. Read by promtool; started by hack/test/alerts.sh.
+rule_files: [rules.yaml]
+evaluation_interval: 1m
+tests:
+- name: a violated lock alerts at once
+  interval: 1m
+  input_series:
+  - series: fencedlock_locks{class="CorrectnessCritical",verdict="Violated"}
+    values: 0 2 2
+  alert_rule_test:
+  - alertname: FencedLockViolated
+    eval_time: 0m
+    exp_alerts: []
+  - alertname: FencedLockViolated
+    eval_time: 1m
+    exp_alerts:
+    - exp_labels: {severity: critical, class: CorrectnessCritical}
+      exp_annotations:
+        summary: A write boundary accepted a former owner
+        description: >-
+          2 locks are Violated: a former owner can write there. See which: kubectl get fencedlocks -A, then fencedlock status LOCK. Until it is fixed, stop all workers of that lock except its owner.
+- name: a lost protection alerts once for all replicas, outlasts their restart and ends with the problem; a short one or a lock that was never protected does not alert
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="ProtectionLost",lock_namespace="books",lock="import",pod="a"}
+    values: 1x9 stale
+  - series: fencedlock_lock_problem{problem="Unprotected",lock_namespace="books",lock="import",pod="a"}
+    values: 1x9 stale
+  - series: fencedlock_lock_problem{problem="ProtectionLost",lock_namespace="books",lock="import",pod="b"}
+    values: 1x9 stale
+  - series: fencedlock_lock_problem{problem="Unprotected",lock_namespace="books",lock="import",pod="restarted"}
+    values: _x10 1x30 stale
+  - series: fencedlock_lock_problem{problem="ProtectionLost",lock_namespace="books",lock="takeover",pod="a"}
+    values: 1 1 stale
+  - series: fencedlock_lock_problem{problem="Unprotected",lock_namespace="books",lock="takeover",pod="a"}
+    values: 1 1 stale
+  - series: fencedlock_lock_problem{problem="Unprotected",lock_namespace="books",lock="trial",pod="a"}
+    values: 1x50
+  alert_rule_test:
+  - alertname: FencedLockProtectionLost
+    eval_time: 4m
+    exp_alerts: []
+  - alertname: FencedLockProtectionLost
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {severity: critical, lock_namespace: books, lock: import}
+      exp_annotations:
+        summary: A critical lock is no longer protected
+        description: >-
+          Lock books/import was protected, and has not been for 5 minutes: a former owner may be able to write. See why: fencedlock status import -n books
+  - alertname: FencedLockProtectionLost
+    eval_time: 35m
+    exp_alerts:
+    - exp_labels: {severity: critical, lock_namespace: books, lock: import}
+      exp_annotations:
+        summary: A critical lock is no longer protected
+        description: >-
+          Lock books/import was protected, and has not been for 5 minutes: a former owner may be able to write. See why: fencedlock status import -n books
+  - alertname: FencedLockProtectionLost
+    eval_time: 45m
+    exp_alerts: []
+- name: problems alert without a name if the metric names no locks
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="ProtectionLost",pod="a"}
+    values: 3x10 stale
+  - series: fencedlock_lock_problem{problem="Unprotected",pod="a"}
+    values: 4x20
+  alert_rule_test:
+  - alertname: FencedLockProtectionLost
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {severity: critical}
+      exp_annotations:
+        summary: A critical lock is no longer protected
+        description: >-
+          A lock that the metric does not name was protected, and has not been for 5 minutes: a former owner may be able to write. See why: fencedlock status -A
+  - alertname: FencedLockProtectionLost
+    eval_time: 15m
+    exp_alerts: []
+- name: an unreachable store alerts after two minutes
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="StoreUnreachable",lock_namespace="books",lock="import",pod="a"}
+    values: 1x4 stale
+  - series: fencedlock_lock_problem{problem="StoreUnreachable",lock_namespace="books",lock="restart",pod="a"}
+    values: 1 stale
+  alert_rule_test:
+  - alertname: FencedLockStoreUnreachable
+    eval_time: 1m
+    exp_alerts: []
+  - alertname: FencedLockStoreUnreachable
+    eval_time: 2m
+    exp_alerts:
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import}
+      exp_annotations:
+        summary: The operator cannot reach a lock's database or Redis server
+        description: >-
+          Lock books/import has had a store that does not answer the operator for 2 minutes. Its guard is not being tested, and no new owner of its Lease can start. See which store: fencedlock status import -n books
+  - alertname: FencedLockStoreUnreachable
+    eval_time: 6m
+    exp_alerts: []
+- name: a repaired violation alerts although no scrape saw the verdict
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="ViolationRepaired",lock_namespace="books",lock="import",pod="a"}
+    values: _ 1x59 stale
+  alert_rule_test:
+  - alertname: FencedLockViolationRepaired
+    eval_time: 0m
+    exp_alerts: []
+  - alertname: FencedLockViolationRepaired
+    eval_time: 1m
+    exp_alerts:
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import}
+      exp_annotations:
+        summary: A former owner could write for a while
+        description: >-
+          Lock books/import was Violated within the last hour, and no longer is. Find out who changed the guard, and check what was written meanwhile. Its Events say when: fencedlock status import -n books
+  - alertname: FencedLockViolationRepaired
+    eval_time: 62m
+    exp_alerts: []
+- name: an owner that may not work alerts after two minutes, one that waits for a moment never
+  interval: 1m
+  input_series:
+  - series: fencedlock_owners{class="CorrectnessCritical",grant="Blocked"}
+    values: 0 1 1 1 0
+  - series: fencedlock_owners{class="CorrectnessCritical",grant="Pending"}
+    values: 3+0x10
+  - series: fencedlock_owners{class="CorrectnessCritical",grant="Draining"}
+    values: 1+0x10
+  alert_rule_test:
+  - alertname: FencedLockOwnerBlocked
+    eval_time: 2m
+    exp_alerts: []
+  - alertname: FencedLockOwnerBlocked
+    eval_time: 3m
+    exp_alerts:
+    - exp_labels: {severity: critical, class: CorrectnessCritical, grant: Blocked}
+      exp_annotations:
+        summary: The owner of a lock cannot work
+        description: >-
+          1 locks of class CorrectnessCritical have an owner whose grant is Blocked for 2 minutes. See which, and what it waits for: fencedlock status -A -o wide, then fencedlock status LOCK.
+  - alertname: FencedLockOwnerBlocked
+    eval_time: 4m
+    exp_alerts: []
+- name: a locked-out application alerts once for all replicas, until the problem clears
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="WritesWithoutClaim",lock_namespace="books",lock="import",pod="a"}
+    values: _x5 1x9 stale
+  - series: fencedlock_lock_problem{problem="WritesWithoutClaim",lock_namespace="books",lock="import",pod="b"}
+    values: _x5 1x9 stale
+  - series: fencedlock_lock_problem{problem="Unprotected",lock_namespace="books",lock="other",pod="a"}
+    values: 1x20
+  alert_rule_test:
+  - alertname: FencedLockWritesWithoutClaim
+    eval_time: 4m
+    exp_alerts: []
+  - alertname: FencedLockWritesWithoutClaim
+    eval_time: 6m
+    exp_alerts:
+    - exp_labels: {severity: critical, lock_namespace: books, lock: import}
+      exp_annotations:
+        summary: A guard locks an application out
+        description: >-
+          Lock books/import has a guard that refused writes without a claim in the last 10 minutes. A worker runs without the lock, or another application writes its tables. See which: fencedlock status import -n books
+  - alertname: FencedLockWritesWithoutClaim
+    eval_time: 16m
+    exp_alerts: []
+- name: refused writes alert, and cease to when there are no more
+  interval: 1m
+  input_series:
+  - series: fencedlock_rejected_writes_total{type="Postgres",pod="a"}
+    values: 0x5 3x40
+  alert_rule_test:
+  - alertname: FencedLockWritesRefused
+    eval_time: 4m
+    exp_alerts: []
+  - alertname: FencedLockWritesRefused
+    eval_time: 16m
+    exp_alerts:
+    - exp_labels: {severity: warning, type: Postgres}
+      exp_annotations:
+        summary: A write boundary refuses writes
+        description: >-
+          About 3 writes to Postgres boundaries were refused in 15 minutes, or would have been in mode Observe: a former owner resumed, or a client sends no claim. kubectl get events -A --field-selector reason=WritesRefused names the boundary.
+  - alertname: FencedLockWritesRefused
+    eval_time: 30m
+    exp_alerts: []
+- name: a critical lock that nothing enforces alerts after a quarter of an hour, an efficiency-only one never
+  interval: 1m
+  input_series:
+  - series: fencedlock_locks{class="CorrectnessCritical",verdict="Unenforced"}
+    values: 1+0x30
+  - series: fencedlock_locks{class="EfficiencyOnly",verdict="NotRequired"}
+    values: 9+0x30
+  alert_rule_test:
+  - alertname: FencedLockUnenforced
+    eval_time: 14m
+    exp_alerts: []
+  - alertname: FencedLockUnenforced
+    eval_time: 16m
+    exp_alerts:
+    - exp_labels: {severity: warning, verdict: Unenforced}
+      exp_annotations:
+        summary: Nothing refuses a former owner of a critical lock
+        description: >-
+          1 critical locks, or locks without a readable class, are Unenforced for 15 minutes. kubectl get fencedlocks -A -o wide shows why.
+- name: a lock whose class cannot be read is not taken for an efficiency-only one
+  interval: 1m
+  input_series:
+  - series: fencedlock_locks{class="Malformed",verdict="Invalid"}
+    values: 2+0x30
+  - series: fencedlock_locks{class="EfficiencyOnly",verdict="Invalid"}
+    values: 9+0x30
+  alert_rule_test:
+  - alertname: FencedLockUnenforced
+    eval_time: 16m
+    exp_alerts:
+    - exp_labels: {severity: warning, verdict: Invalid}
+      exp_annotations:
+        summary: Nothing refuses a former owner of a critical lock
+        description: >-
+          2 critical locks, or locks without a readable class, are Invalid for 15 minutes. kubectl get fencedlocks -A -o wide shows why.
+- name: an acceptance that ends soon alerts after an hour, and one that lasts does not
+  interval: 1m
+  input_series:
+  - series: fencedlock_risk_acceptances{type="External",term="EndsSoon"}
+    values: 0 2+0x90
+  - series: fencedlock_risk_acceptances{type="Postgres",term="Lasts"}
+    values: 1+0x90
+  alert_rule_test:
+  - alertname: FencedLockRiskAcceptanceEnds
+    eval_time: 60m
+    exp_alerts: []
+  - alertname: FencedLockRiskAcceptanceEnds
+    eval_time: 62m
+    exp_alerts:
+    - exp_labels: {severity: warning, type: External}
+      exp_annotations:
+        summary: A risk acceptance expires within 30 days
+        description: >-
+          2 acceptances of External boundaries expire within 30 days, and their risks then become findings again. See which: fencedlock audit --cluster -A, or the condition AcceptanceLasts of the WriteBoundaries.
+- name: an operation of unknown outcome alerts after a while, and none does not
+  interval: 1m
+  input_series:
+  - series: fencedlock_operations_unreconciled{reason="OutcomesUnknown"}
+    values: 0 3+0x30
+  - series: fencedlock_operations_unreconciled{reason="SentMoreThanOnce"}
+    values: 0+0x30
+  alert_rule_test:
+  - alertname: FencedLockOperationsUnreconciled
+    eval_time: 15m
+    exp_alerts: []
+  - alertname: FencedLockOperationsUnreconciled
+    eval_time: 17m
+    exp_alerts:
+    - exp_labels: {severity: warning, reason: OutcomesUnknown}
+      exp_annotations:
+        summary: Ledger operations need manual reconciliation
+        description: >-
+          3 ledger entries have needed manual reconciliation for 15 minutes (OutcomesUnknown). See which: the condition Reconciled of the WriteBoundaries, then fencedlock ledger list.
+- name: a guard without a boundary alerts after five minutes, and none does not
+  interval: 1m
+  input_series:
+  - series: fencedlock_orphaned_guards{pod="1"}
+    values: 0x30 1+0x70
+  - series: fencedlock_orphaned_guards{pod="2"}
+    values: 0+0x100
+  alert_rule_test:
+  - alertname: FencedLockGuardsOrphaned
+    eval_time: 35m
+    exp_alerts: []
+  - alertname: FencedLockGuardsOrphaned
+    eval_time: 36m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: A guard refuses writes without its WriteBoundary or lock
+        description: >-
+          1 guards have had no WriteBoundary or no FencedLock for 5 minutes. They admit only their last owner, so the application is refused. See which: fencedlock audit --cluster -A
+- name: replicas that all stand by alert, one that works does not
+  interval: 1m
+  input_series:
+  - series: fencedlock_leader{namespace="a",job="op",pod="1"}
+    values: 1+0x10
+  - series: fencedlock_leader{namespace="a",job="op",pod="2"}
+    values: 0+0x10
+  - series: fencedlock_leader{namespace="b",job="op",pod="1"}
+    values: 0+0x10
+  - series: fencedlock_leader{namespace="b",job="op",pod="2"}
+    values: 0+0x10
+  alert_rule_test:
+  - alertname: FencedLockNobodyWorks
+    eval_time: 4m
+    exp_alerts: []
+  - alertname: FencedLockNobodyWorks
+    eval_time: 6m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: b, job: op}
+      exp_annotations:
+        summary: All replicas of the operator are standbys
+        description: >-
+          No replica in namespace b leads, so no new owner gets an epoch. Check the owner of their election Lease (kubectl get leases -n b), and the operator's permissions: fencedlock check.
+- name: Leases that lapse again and again alert, a single one does not
+  interval: 1m
+  input_series:
+  - series: fencedlock_lease_renewal_failures_total
+    values: 0 1 1+0x29 2+1x20
+  alert_rule_test:
+  - alertname: FencedLockLeasesLapse
+    eval_time: 20m
+    exp_alerts: []
+  - alertname: FencedLockLeasesLapse
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: Owners do not renew their Leases in time
+        description: >-
+          9 Leases expired in 30 minutes: owners stall or crash, or the API server is slow. Each expiry can leave a former owner running. Inspect the workers of these locks.
+- name: passes that fail for a while alert, conflicts between replicas do not
+  interval: 1m
+  input_series:
+  - series: fencedlock_reconcile_errors_total{kind="FencedLock",category="forbidden"}
+    values: 0+1x30
+  - series: fencedlock_reconcile_errors_total{kind="FencedLock",category="conflict"}
+    values: 0+9x30
+  alert_rule_test:
+  - alertname: FencedLockOperatorFailing
+    eval_time: 10m
+    exp_alerts: []
+  - alertname: FencedLockOperatorFailing
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, kind: FencedLock, category: forbidden}
+      exp_annotations:
+        summary: The operator cannot evaluate some objects
+        description: >-
+          Reconciles of FencedLock objects have failed for 15 minutes (forbidden). The operator's log names the object and the cause.
+- name: an operator that is not there alerts, one without any lock does not
+  interval: 1m
+  input_series:
+  - series: fencedlock_build_info{version="0.1.0"}
+    values: 1+0x10 stale
+  alert_rule_test:
+  - alertname: FencedLockOperatorAbsent
+    eval_time: 10m
+    exp_alerts: []
+  - alertname: FencedLockOperatorAbsent
+    eval_time: 30m
+    exp_alerts:
+    - exp_labels: {severity: critical}
+      exp_annotations:
+        summary: No operator is running
+        description: >-
+          No fencedlock operator was scraped for 10 minutes. New owners wait for their epochs, and statuses become stale.
+- name: an operator that the API server does not answer alerts
+  interval: 1m
+  input_series:
+  - series: fencedlock_watch_last_answer_timestamp_seconds{kind="leases"}
+    values: 0 60 120 120+0x30
+  - series: fencedlock_watch_last_answer_timestamp_seconds{kind="fencedlocks"}
+    values: 0+60x40
+  alert_rule_test:
+  - alertname: FencedLockOperatorBlind
+    eval_time: 10m
+    exp_alerts: []
+  - alertname: FencedLockOperatorBlind
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: critical, kind: leases}
+      exp_annotations:
+        summary: The operator's watches are failing
+        description: >-
+          For more than 10 minutes the API server has not answered the watch of leases: it is unreachable, or a permission is missing. New owners wait for their epochs, and statuses become stale.
+- name: Leases that nobody declared for a day are told of
+  interval: 1m
+  input_series:
+  - series: fencedlock_unclassified_leases{pod="a"}
+    values: 3x1600
+  - series: fencedlock_unclassified_leases{pod="b"}
+    values: 3x1600
+  alert_rule_test:
+  - alertname: FencedLockLeasesUnclassified
+    eval_time: 23h
+    exp_alerts: []
+  - alertname: FencedLockLeasesUnclassified
+    eval_time: 25h
+    exp_alerts:
+    - exp_labels: {severity: info}
+      exp_annotations:
+        summary: Leases are used as locks but are not declared
+        description: >-
+          3 Leases have no FencedLock. See which: fencedlock audit --cluster -A. Declare each one and decide its class, or suppress it with the annotation fencedlock.dev/suppress.unclassified-lease on the Lease.
+- name: without such Leases nothing is told
+  interval: 1m
+  input_series:
+  - series: fencedlock_unclassified_leases{pod="a"}
+    values: 0x1600
+  alert_rule_test:
+  - alertname: FencedLockLeasesUnclassified
+    eval_time: 25h
+    exp_alerts: []
+- name: fenced controllers alert once the last leading operator is gone
+  interval: 1m
+  input_series:
+  - {series: 'fencedlock_boundaries{type="ServiceAccount"}', values: 1x10 stale}
+  - {series: fencedlock_leader, values: 1x10 stale}
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: FencedLockControllersCannotFailOver
+  - eval_time: 14m
+    alertname: FencedLockControllersCannotFailOver
+    exp_alerts:
+    - exp_labels: {severity: critical}
+      exp_annotations:
+        summary: Fenced controllers cannot fail over
+        description: >-
+          No operator has led for 2 minutes, so a controller whose ServiceAccount is fenced stops at its next failover. Restore the operator, or
+          open the guard: kubectl delete validatingadmissionpolicybinding -l fencedlock.dev/guard=writers
+- name: without fenced controllers, a missing leader does not raise their alert
+  interval: 1m
+  input_series:
+  - {series: 'fencedlock_boundaries{type="ServiceAccount"}', values: 0x20}
+  - {series: fencedlock_leader, values: 0x20}
+  alert_rule_test:
+  - eval_time: 14m
+    alertname: FencedLockControllersCannotFailOver
