@@ -58,8 +58,6 @@ pub mod conditions {
     //!
     //! This module evaluates nothing: `verdict` and `audit` choose among these names.
 
-    #[doc(hidden)]
-    pub use fencedlock_core::api::conditions::truncate_to_seconds as truncate;
     pub use fencedlock_core::api::conditions::{
         ConditionDraft as Finding, MAX_MESSAGE, Truth, find, merge, printable, shorten,
         truncate_to_seconds,

@@ -59,16 +59,12 @@ pub mod acquire {
     //! record has not changed for its duration: by the local monotonic clock or, for the time before this process
     //! first read it, by the API server's.
 
-    #[doc(hidden)]
-    pub use fencedlock_client::lease::acquire::LeaseAction as Move;
     pub use fencedlock_client::lease::acquire::{Election, LeaseAction, Timing, TimingError};
 }
 
 pub mod elect {
     //! Drives an [`Election`](super::acquire::Election) against a cluster.
 
-    #[doc(hidden)]
-    pub use fencedlock_client::lease::elect::release_lease as give_back;
     pub use fencedlock_client::lease::elect::{Elector, compete, release_lease, run};
 }
 
@@ -77,15 +73,11 @@ pub mod grant {
     //! (docs/development/design.md, Grants). Does no I/O.
 
     pub use fencedlock_client::lease::grant::{GrantStatus, grant_status};
-    #[doc(hidden)]
-    pub use fencedlock_client::lease::grant::{GrantStatus as Standing, grant_status as standing};
 }
 
 pub mod hold {
     //! Acquires and renews a lock's Lease, and tracks the epoch (fencing token) granted to that acquisition.
 
-    #[doc(hidden)]
-    pub use fencedlock_client::lease::hold::hold_reporting_holder as hold_telling;
     pub use fencedlock_client::lease::hold::{Hold, Lock, hold, hold_reporting_holder};
 }
 

@@ -12,30 +12,6 @@ pub mod claim {
     pub use fencedlock_core::epoch::claim::{claim, pgoptions, prefix, redis_user};
 }
 
-#[doc(hidden)]
-pub mod grant {
-    pub use fencedlock_core::epoch::grant::{
-        Grant, GrantDecision as Decision, GrantDecision, GrantInput, GrantInput as Input,
-        GrantOutcome, GrantOutcome as Standing, GrantState, LeaseRead, decide,
-    };
-}
-
-#[doc(hidden)]
-pub mod mint {
-    pub use fencedlock_core::epoch::mint::{
-        BLOCK, EpochSources, EpochSources as Sources, LARGEST_JUMP, MintError, Minted,
-        PLAUSIBLE_FENCE_LEAD, RESERVATIONS, Reservation, ReservationError, TrustedFence, next,
-        retire,
-    };
-}
-
-#[doc(hidden)]
-pub mod pod {
-    pub use fencedlock_core::epoch::pod::{
-        Container, PodView, RunState as Life, RunState, workload,
-    };
-}
-
 pub mod recent {
     //! Tracks the pods of former owners, to detect a process that reacquires the lock (docs/development/design.md,
     //! Contracts). A guard that identifies owners by pod cannot distinguish two terms of one process: a delayed
@@ -47,11 +23,6 @@ pub mod recent {
     pub use fencedlock_core::epoch::recent::{
         MAX_RECENT, ProcessReuse, RecentOwner, detect_reuse, prune_restarted, record_ended_grant,
     };
-    #[doc(hidden)]
-    pub use fencedlock_core::epoch::recent::{
-        ProcessReuse as Reused, detect_reuse as reused, prune_restarted as settled,
-        record_ended_grant as ended,
-    };
 }
 
 pub mod recorded {
@@ -60,29 +31,7 @@ pub mod recorded {
     //!
     //! Start with [`OwnerRecord::of`]. Decisions about either belong in `grant::decide`.
 
-    #[doc(hidden)]
-    pub use fencedlock_core::epoch::recorded::OwnerRecord as Recorded;
     pub use fencedlock_core::epoch::recorded::{Grant, GrantState, OwnerRecord, RevocationStatus};
-}
-
-#[doc(hidden)]
-pub mod recover {
-    pub use fencedlock_core::epoch::recover::{
-        BoundaryFence, BoundaryFence as Seen, MARGIN, MAX_FLOOR, RecoverError,
-        RecoveryFacts as Facts, RecoveryFacts, RecoveryPlan as Plan, RecoveryPlan, RestoreEvidence,
-        RestoreEvidence as Sign, plan, plan_external, plan_external as plan_outside,
-    };
-}
-
-#[cfg(feature = "operator")]
-#[doc(hidden)]
-pub mod reserve {
-    pub use fencedlock_core::epoch::reserve::{
-        ReservationMaps as Kept, ReservationMaps, ReservationWrite, ReservationWrite as Write,
-        SizeLimits as Room, SizeLimits, empty_config_map as empty, empty_config_map,
-        is_for_reservations, overflow_name as other, overflow_name, overflow_names as others,
-        overflow_names, put, size, uses_overflow as goes_on, uses_overflow,
-    };
 }
 
 pub mod revoke {
@@ -104,6 +53,4 @@ pub mod term {
         LeaseView, MAX_SAME_HOLDER_STEPS, Term, TermChange, TermRecord, TermRule, is_older,
         precedes, step,
     };
-    #[doc(hidden)]
-    pub use fencedlock_core::epoch::term::{TermChange as Step, TermRecord as Record};
 }

@@ -5,8 +5,6 @@
 //! use [`client`], and others call the SQL functions. A ledger must not affect verdicts, because it cannot
 //! make the receiver refuse a request.
 
-#[doc(hidden)]
-pub use fencedlock_client::ledger::{LedgerLocation as Place, LocationError as PlaceError};
 pub use fencedlock_client::ledger::{LedgerLocation, LocationError, MAX_TABLE, Roles};
 
 pub mod client {
@@ -50,13 +48,7 @@ pub mod client {
     //! }
     //! ```
 
-    #[doc(hidden)]
-    pub use fencedlock_client::ledger::client::NextAction as Begun;
     pub use fencedlock_client::ledger::client::{
         Attempt, Effect, Key, Ledger, LedgerError, NextAction, Outcome, Performed, WorkItem,
     };
 }
-
-#[cfg(feature = "operator")]
-#[doc(hidden)]
-pub use crate::released::ledger::{condition, condition as judge, read};

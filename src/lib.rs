@@ -14,8 +14,6 @@
 
 // This crate is the program and a facade: it names each item of the internal crates that users may rely on.
 #![deny(missing_docs, clippy::missing_errors_doc)]
-// Some items serve only the commands and the released paths of the feature `operator`.
-#![cfg_attr(not(feature = "operator"), allow(dead_code, unused_imports))]
 
 pub mod api;
 #[cfg(feature = "audit")]
@@ -28,12 +26,3 @@ pub mod epoch;
 pub mod ledger;
 #[cfg(feature = "postgres")]
 pub mod postgres;
-#[cfg(feature = "audit")]
-mod released;
-
-#[cfg(feature = "audit")]
-#[doc(hidden)]
-pub use released::{audit, page, verdict};
-#[cfg(feature = "operator")]
-#[doc(hidden)]
-pub use released::{boundary, operator};

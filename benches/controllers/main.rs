@@ -19,11 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock::{
-    api::Verdict,
-    boundary::BuiltInBackends,
-    operator::{Scope, Settings},
-};
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{
     bench::{
         results::{Goal, Results, quantile},
@@ -32,6 +28,8 @@ use fencedlock_lab::{
     lease::acquired_at,
     service_account::{ACCOUNT, Fixture, LOCK, Replica},
 };
+use fencedlock_operator::{Scope, Settings};
+use fencedlock_registry::BuiltInBackends;
 use fencedlock_testkit::{
     TIMEOUT, eventually,
     tools::{CHART, helm},

@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use fencedlock::api::Verdict;
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{
     bench::{
         process::{Binary, Process},

@@ -3,7 +3,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use fencedlock::api::{FencedLock, Verdict, WriteBoundary};
+use fencedlock_core::api::{FencedLock, Verdict, WriteBoundary};
 use fencedlock_lab::bench::world::{is_granted, lease_spec};
 use fencedlock_test_servers::postgres::{Db, Server};
 use futures::{StreamExt, stream};

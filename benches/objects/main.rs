@@ -13,11 +13,11 @@
 
 use std::time::Instant;
 
-use fencedlock::{
+use fencedlock_core::{
     api::{GuardMode, KubernetesBoundary},
-    boundary::{Activation, Backend, Owner, kubernetes::Kubernetes},
     epoch::{Epoch, Holder},
 };
+use fencedlock_kubernetes::objects::Kubernetes;
 use fencedlock_lab::{
     bench::{
         results::{Goal, Results, quantile},
@@ -26,6 +26,8 @@ use fencedlock_lab::{
     plane::ControlPlane,
     requests::Requester,
 };
+use fencedlock_store::{Activation, Owner};
+use fencedlock_test_servers::BackendExt;
 use fencedlock_testkit::{
     eventually,
     tools::{CHART, helm},
@@ -226,7 +228,7 @@ async fn activate(backend: &Kubernetes, epoch: u64, uid: &str) {
         pod_uid: Some(uid.to_owned()),
     };
     assert_eq!(
-        backend.activate(&owner).await,
+        backend.activate_now(&owner).await,
         Ok(Activation::Activated),
         "epoch {epoch}"
     );

@@ -6,7 +6,7 @@
 
 use std::{pin::Pin, time::Instant};
 
-use fencedlock::{
+use fencedlock_core::{
     api::{BoundaryVerdict, FencedLock, WriteBoundary},
     epoch::{claim, revoke::Revocation},
 };

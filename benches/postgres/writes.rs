@@ -2,16 +2,17 @@
 
 use std::fs;
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Backend, ExamineRequest, MovedBy},
-};
+use fencedlock_core::api::GuardMode;
 use fencedlock_lab::bench::{
     results::{Goal, Results},
     rounds::{alternate, repeat},
     writes::{BULK_ROWS, CLIENTS, FENCES, Fence, UPDATES, WORKLOADS, Workload},
 };
-use fencedlock_test_servers::postgres::{Db, Server, text};
+use fencedlock_store::{ExamineRequest, MovedBy};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, text},
+};
 use serde_json::json;
 use tokio_postgres::{Client, Statement};
 
@@ -170,7 +171,7 @@ async fn install(db: &Db, fence: Fence) {
     let _session = db.session(writer).await;
     boundary
         .with_database_epochs(true)
-        .examine(&request)
+        .examine_now(&request)
         .await
         .unwrap();
 

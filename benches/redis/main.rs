@@ -13,7 +13,7 @@
 
 use std::{process::Command, sync::Arc, time::Duration};
 
-use fencedlock::{api::GuardMode::Enforce, epoch::claim::redis_user};
+use fencedlock_core::{api::GuardMode::Enforce, epoch::claim::redis_user};
 use fencedlock_lab::bench::{
     results::{Goal, Results},
     rounds::alternate,

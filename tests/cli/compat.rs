@@ -133,7 +133,8 @@ fn released_rules_and_reasons_exist() {
             &rules,
         );
         let reasons = stored.text("reasons.txt");
-        let known = |reason: &&str| fencedlock::api::conditions::reason::known(reason).is_some();
+        let known =
+            |reason: &&str| fencedlock_core::api::conditions::reason::known(reason).is_some();
         let now = reasons.lines().filter(known).map(str::to_owned).collect();
         assert_none_removed(&stored, "reasons", reasons.lines().map(str::to_owned), &now);
     }
@@ -245,7 +246,7 @@ fn definitions(crds: impl IntoIterator<Item = Value>) -> (Names, Demands) {
 
 #[test]
 fn released_crd_fields_values_and_columns_exist() {
-    let crds = fencedlock::api::crd::all().unwrap();
+    let crds = fencedlock_core::api::crd::all().unwrap();
     let (names, demands) = definitions(
         crds.into_iter()
             .map(|crd| serde_json::to_value(crd).unwrap()),
@@ -327,29 +328,6 @@ fn every_stored_lock_is_valid() {
             })
             .collect();
         assert!(wrong.is_empty(), "{wrong:#?}");
-    }
-}
-
-#[test]
-fn keep_failure_behaves_as_in_3840fec() {
-    let epoch_active = |reason: &str, message: &str, generation: i64| {
-        let condition = serde_json::json!({"type": "EpochActive", "status": "False", "reason": reason, "message": message,
-            "observedGeneration": generation, "lastTransitionTime": "2026-01-01T00:00:00Z"});
-        [serde_json::from_value(condition).unwrap()]
-    };
-    for (old, new, generation, under_way, expected) in [
-        ("ActivationFailed", "ActivationPending", 1, false, "old"),
-        ("ActivationFailed", "ActivationPending", 2, false, "new"),
-        ("FenceUnreadable", "FenceUnreadable", 1, true, "old"),
-        ("FenceUnreadable", "FenceUnreadable", 1, false, "new"),
-    ] {
-        let mut after = epoch_active(new, "new", generation);
-        fencedlock::audit::conditions::keep_failure(
-            &epoch_active(old, "old", 1),
-            &mut after,
-            under_way,
-        );
-        assert_eq!(after[0].message, expected, "{old} to {new}");
     }
 }
 

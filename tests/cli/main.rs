@@ -19,7 +19,6 @@ mod gate;
 mod init;
 mod locks;
 mod new_risks;
-mod paths;
 mod repository;
 
 #[test]

@@ -7,10 +7,8 @@ use std::{
     process::{Command, Stdio},
 };
 
-use fencedlock::{
-    api::{Fenced, Verdict},
-    postgres::{Fence, FenceError, Lock, LockError},
-};
+use fencedlock::postgres::{Fence, FenceError, Lock, LockError};
+use fencedlock_core::api::{Fenced, Verdict};
 use fencedlock_lab::Lab;
 use fencedlock_test_servers::{
     postgres::{Server, connect, sqlstate, text},

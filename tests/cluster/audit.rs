@@ -7,11 +7,9 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
-    api::Verdict,
-    operator::{Scope, Settings},
-};
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{Lab, lease::acquired_at, plane::ControlPlane};
+use fencedlock_operator::{Scope, Settings};
 use fencedlock_testkit::{TIMEOUT, tools::tool};
 use k8s_openapi::api::{
     coordination::v1::Lease,

@@ -1,6 +1,6 @@
 //! Bad input: the affected lock reports the field, object and next step. Other locks are unaffected.
 
-use fencedlock::api::{FencedLock, conditions::lock as on};
+use fencedlock_core::api::{FencedLock, conditions::lock as on};
 use fencedlock_lab::{Lab, condition, lease::acquired_at, plane::ControlPlane};
 use fencedlock_testkit::TIMEOUT;
 use kube::{
@@ -82,7 +82,7 @@ async fn invalid_holders_are_reported_and_isolated() {
 
 /// Installs a CRD with weakened validation, like an old or edited one. `change` receives the object's schema.
 fn install_loose_crd(plane: &ControlPlane, plural: &str, change: impl Fn(&mut Value)) {
-    let crd = fencedlock::api::crd::all()
+    let crd = fencedlock_core::api::crd::all()
         .unwrap()
         .into_iter()
         .find(|crd| crd.spec.names.plural == plural)

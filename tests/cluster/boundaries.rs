@@ -2,17 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock::{
+use fencedlock_core::{
     api::conditions::{boundary as on_boundary, lock as on},
-    boundary::{
-        Fence,
-        memory::{Behaviour, MemoryBackends},
-    },
-    epoch::{Epoch, Holder, grant::GrantState},
+    epoch::{Epoch, Holder, recorded::GrantState},
 };
 use fencedlock_lab::{
     Lab, condition, condition_of, epoch, has_condition, is_active, lease::acquired_at,
 };
+use fencedlock_memory::{Behaviour, MemoryBackends};
+use fencedlock_store::Fence;
 use fencedlock_testkit::eventually;
 use http::Request;
 use kube::{
@@ -82,7 +80,7 @@ async fn a_grant_is_active_only_after_the_boundary_is() {
     let fence_reported = lab.until_boundary(
         "db",
         "its fence",
-        |b: Option<&fencedlock::api::WriteBoundary>| {
+        |b: Option<&fencedlock_core::api::WriteBoundary>| {
             b.and_then(|b| b.status.as_ref())
                 .and_then(|s| s.fence.as_ref())
                 .is_some_and(|f| f.epoch.get() == 1 && f.holder == "x")
@@ -337,7 +335,7 @@ async fn redeclared_boundary_is_reactivated() {
     lab.until_boundary(
         "db",
         "its fence under the new declaration",
-        |b: Option<&fencedlock::api::WriteBoundary>| {
+        |b: Option<&fencedlock_core::api::WriteBoundary>| {
             b.and_then(|b| b.status.as_ref())
                 .and_then(|s| s.fence.as_ref())
                 .is_some_and(|f| f.generation == Some(2))
@@ -620,8 +618,8 @@ struct NoBackends;
 impl fencedlock_store::Backends for NoBackends {
     fn backend(
         &self,
-        _: &fencedlock::api::Extended<fencedlock::api::WriteBoundary>,
-        _: Option<&fencedlock::api::FencedLock>,
+        _: &fencedlock_core::api::Extended<fencedlock_core::api::WriteBoundary>,
+        _: Option<&fencedlock_core::api::FencedLock>,
     ) -> Option<std::sync::Arc<dyn fencedlock_store::Backend>> {
         None
     }
@@ -657,7 +655,7 @@ async fn a_backend_that_is_not_implemented_proves_and_activates_nothing() {
     let boundary = lab.until_boundary(
         "db",
         "a verdict",
-        |b: Option<&fencedlock::api::WriteBoundary>| {
+        |b: Option<&fencedlock_core::api::WriteBoundary>| {
             b.and_then(|b| b.status.as_ref())
                 .is_some_and(|s| s.verdict.is_some())
         },
@@ -708,7 +706,7 @@ async fn fence_rolled_back_during_a_pending_grant_is_raised_first() {
     let before = restored.fence();
     failing.behave(Behaviour::Refuses);
     lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
-    let is_at_y = |b: Option<&fencedlock::api::WriteBoundary>| {
+    let is_at_y = |b: Option<&fencedlock_core::api::WriteBoundary>| {
         b.and_then(|b| b.status.as_ref())
             .and_then(|s| s.fence.as_ref())
             .is_some_and(|f| f.epoch.get() == 2 && f.holder == "y")

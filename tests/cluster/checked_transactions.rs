@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, process::Command, time::Duration};
 
-use fencedlock::api::{Fenced, WriteBoundary};
+use fencedlock_core::api::{Fenced, WriteBoundary};
 use fencedlock_lab::{Lab, RunningOperator};
 use fencedlock_test_servers::{
     mysql,

@@ -8,12 +8,9 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock::{
-    api::conditions::lock as on,
-    boundary::memory::{Behaviour, MemoryBackends},
-    epoch::grant::GrantState,
-};
+use fencedlock_core::{api::conditions::lock as on, epoch::recorded::GrantState};
 use fencedlock_lab::{Lab, RunningOperator, epoch, has_condition, lease::LONG_LEASE};
+use fencedlock_memory::{Behaviour, MemoryBackends};
 use fencedlock_test_servers::postgres::{Db, text, until};
 use fencedlock_testkit::{process::Process, tools::tool};
 use serde_json::{Value, json};

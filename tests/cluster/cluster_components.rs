@@ -3,11 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Activation, Backend, ExamineRequest},
-};
+use fencedlock_core::api::GuardMode;
 use fencedlock_lab::requests::{JSON, JSON_PATCH, Requester};
+use fencedlock_store::{Activation, ExamineRequest};
+use fencedlock_test_servers::{BackendExt, FindingsExt};
 use serde_json::{Value, json};
 
 use crate::{
@@ -233,7 +232,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
     );
     assert_eq!(
         backend
-            .activate(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
+            .activate_now(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
             .await,
         Ok(Activation::Activated)
     );
@@ -400,7 +399,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
     };
     assert_eq!(evicts(1).await, 403);
     let examined = backend
-        .examine(&ExamineRequest {
+        .examine_now(&ExamineRequest {
             is_activated: true,
             ..ExamineRequest::default()
         })
@@ -408,11 +407,11 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
         .unwrap();
     assert!(
         !examined
-            .bypasses
+            .bypasses()
             .iter()
-            .any(|bypass| bypass.text.contains("bypassed the guard")),
+            .any(|bypass| bypass.message.contains("bypassed the guard")),
         "{:?}",
-        examined.bypasses
+        examined.bypasses()
     );
     assert_eq!(evicts(2).await, 200);
 }
@@ -575,7 +574,7 @@ async fn kubernetes_own_controllers_keep_working() {
     let backend = objects.backend(spec, GuardMode::Enforce);
     let activate = async |epoch: u64, pod: &str| {
         backend
-            .activate(&owner(epoch, pod, Some(objects.uid(pod))))
+            .activate_now(&owner(epoch, pod, Some(objects.uid(pod))))
             .await
     };
     assert_eq!(activate(7, "worker-a").await, Ok(Activation::Activated));

@@ -1,9 +1,6 @@
 //! Upgrades clusters of earlier versions to the current chart and operator. No former owner is admitted at
 //! any point, each lock keeps its epoch and owner, and the next owner gets a higher epoch.
 
-#[rustfmt::skip]
-#[path = "../compat/76ee653/consumer.rs"]
-mod consumer;
 mod demo;
 mod rollback;
 mod shared;
@@ -16,23 +13,21 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
-    api::{BoundaryVerdict, FencedLock, LimitName, Verdict, WriteBoundary},
-    boundary::BuiltInBackends,
-    operator::{Scope, Settings},
-};
+use fencedlock_core::api::{BoundaryVerdict, FencedLock, LimitName, Verdict, WriteBoundary};
 use fencedlock_lab::{
     Lab, RunningOperator, admin,
     lease::acquired_at,
     plane::ControlPlane,
     requests::{JSON, MERGE, Reply, Requester},
 };
+use fencedlock_operator::{Scope, Settings};
+use fencedlock_registry::BuiltInBackends;
 use fencedlock_test_servers::{
     postgres::{self as pg, sqlstate},
     stored_database::{self, reapply_manual_guard},
 };
 use fencedlock_testkit::{
-    TIMEOUT, eventually,
+    eventually,
     stored::{StoredVersion, assert_none_removed, last_release, versions},
     tools::{CHART, minor, tool},
 };
@@ -291,7 +286,7 @@ impl RestoredCluster {
         {
             let before: WriteBoundary = serde_json::from_value(item.clone()).unwrap();
             let old = before.status.clone().unwrap();
-            let types = |status: &fencedlock::api::WriteBoundaryStatus| {
+            let types = |status: &fencedlock_core::api::WriteBoundaryStatus| {
                 status
                     .conditions
                     .iter()
@@ -300,7 +295,7 @@ impl RestoredCluster {
             };
             let is_renewed = |now: Option<&WriteBoundary>| {
                 let status = now.and_then(|now| now.status.as_ref());
-                let has_newer_proof = |new: &fencedlock::api::WriteBoundaryStatus| {
+                let has_newer_proof = |new: &fencedlock_core::api::WriteBoundaryStatus| {
                     old.proof.as_ref().is_none_or(|old| {
                         new.proof
                             .as_ref()
@@ -311,7 +306,7 @@ impl RestoredCluster {
                     old.verdict,
                     Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
                 );
-                let has_expected_verdict = |new: &fencedlock::api::WriteBoundaryStatus| {
+                let has_expected_verdict = |new: &fencedlock_core::api::WriteBoundaryStatus| {
                     if old.proof.is_some()
                         && uncovered.contains(&before.spec.lock_ref.name.as_str())
                     {
@@ -750,31 +745,6 @@ async fn upgrade(releases: Vec<StoredVersion>) {
         operator.stop().await;
         plane.command("stop");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_program_written_against_76ee653_still_works() {
-    let lab = Lab::new().await;
-    let db = pg::Db::new().await;
-    db.admin
-        .batch_execute(&format!(
-            "drop table t; grant create on schema public to {0}; set role {0}",
-            db.owner
-        ))
-        .await
-        .unwrap();
-    let environment = consumer::Environment {
-        namespace: &lab.namespace,
-        admin_client: lab.admin.clone(),
-        operator_client: lab.operator_client().await,
-        operator_url: db.url(&db.operator),
-        table_owner: &db.admin,
-        writer: db.session(&db.writer).await,
-        writer_role: db.writer.clone(),
-    };
-    tokio::time::timeout(TIMEOUT, consumer::run(environment))
-        .await
-        .expect("the program finishes");
 }
 
 mod extended {

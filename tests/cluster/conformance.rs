@@ -3,22 +3,23 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock::{
+use fencedlock_core::{
     api::{BoundaryType, Contract, GuardMode},
-    boundary::{
-        Activation, Backend, Backends, BuiltInBackends, ExamineRequest, Fence, Handover,
-        Observation, Owner, Report,
-        memory::{Memory, canary::Flaw},
-        proof::{Proven, conclude},
-    },
     epoch::Epoch,
 };
 use fencedlock_lab::{
     Lab,
     service_account::{Fixture, Replica},
 };
+use fencedlock_memory::{Memory, canary::Flaw};
+use fencedlock_registry::BuiltInBackends;
+use fencedlock_store::{
+    Activation, Backend, Backends, Examination, ExamineRequest, Fence, Handover, Observation,
+    Owner,
+    proof::{Proven, conclude},
+};
 use fencedlock_test_servers::{
-    mysql as mysql_server,
+    BackendExt, FindingsExt, mysql as mysql_server,
     postgres::{self as pg, Db},
     redis::{self as redis_server, Server},
 };
@@ -100,7 +101,7 @@ fn fence_of(owner: &Owner) -> Fence {
 /// Repeats a handover until it has a result, as the operator does.
 async fn hand_over(backend: &dyn Backend, owner: &Owner) -> Activation {
     eventually("the handover to finish", async || {
-        match backend.hand_over(owner, true).await {
+        match backend.activate(owner, true).await {
             Ok(Handover::Finished(result)) if !matches!(result, Activation::Blocked(_)) => {
                 Ok(result)
             }
@@ -115,7 +116,7 @@ async fn examine(
     backend: &dyn Backend,
     owner: Option<&Owner>,
     previous: Option<&Proven>,
-) -> (Report, Option<Proven>) {
+) -> (Examination, Option<Proven>) {
     let request = ExamineRequest {
         is_known: true,
         is_activated: true,
@@ -127,10 +128,10 @@ async fn examine(
             .report(&request)
             .await
             .map_err(|error| error.to_string())?;
-        let (evidence, proof) = conclude(&report.examination, previous, Some(1), Timestamp::now());
+        let (evidence, proof) = conclude(&report, previous, Some(1), Timestamp::now());
         evidence
-            .inconclusive
-            .filter(|_| evidence.stale_accepted.is_none())
+            .inconclusive()
+            .filter(|_| evidence.stale_accepted().is_none())
             .map_or(Ok((report, proof)), Err)
     })
     .await
@@ -204,7 +205,7 @@ async fn check_managed_guard(store: &impl Store) {
         Some(Contract::AfterActivation),
         "{report:#?}"
     );
-    assert_eq!(report.examination.fence, Some(fence_of(&winner)));
+    assert_eq!(report.fence, Some(fence_of(&winner)));
     assert_fenced(store, backend, &winner, &[&loser]).await;
 
     // A revocation refuses every writer, and its epoch cannot be granted afterwards.
@@ -258,9 +259,9 @@ async fn check_conditional_update() {
             "canaryKey": "1",
         });
         let backend = backends
-            .backend(&lab.declare_boundary(name, spec).await)
+            .reader(&lab.declare_boundary(name, spec).await.into())
             .unwrap();
-        assert!(backend.hand_over(&db.grant(9, A), true).await.is_err());
+        assert!(backend.activate(&db.grant(9, A), true).await.is_err());
         assert_eq!(
             backend.observe().await,
             Ok(Observation {
@@ -280,7 +281,7 @@ async fn check_no_backend() {
     let boundary = lab.declare_boundary("mail", spec).await;
     assert!(
         BuiltInBackends::new(lab.admin.clone())
-            .backend(&boundary)
+            .reader(&boundary.into())
             .is_none()
     );
 }
@@ -331,7 +332,7 @@ impl Store for mysql_server::Server {
     }
 }
 
-fn redis_password(owner: &Owner) -> fencedlock::client::redis::Password {
+fn redis_password(owner: &Owner) -> fencedlock_client::lease::redis::Password {
     redis_server::password(owner.holder().split_once('_').unwrap().0)
 }
 

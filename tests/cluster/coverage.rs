@@ -1,6 +1,6 @@
 //! A lock is `Enforced` only if everything that its worker may write is guarded or declared harmless.
 
-use fencedlock::api::{Coverage, LimitName, NameList, Verdict, WriteBoundary};
+use fencedlock_core::api::{Coverage, LimitName, NameList, Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, lease::acquired_at};
 use fencedlock_postgres::PostgresStore;
 use fencedlock_store::{Store, StoreContext};
@@ -286,11 +286,11 @@ async fn a_table_of_another_lock_is_covered_while_that_guard_is_proven() {
         ],
         "",
     );
-    let scope = fencedlock::operator::Scope::Namespaces(vec![
+    let scope = fencedlock_operator::Scope::Namespaces(vec![
         lab.namespace.clone(),
         other.namespace.clone(),
     ]);
-    let settings = fencedlock::operator::Settings {
+    let settings = fencedlock_operator::Settings {
         scope,
         ..Default::default()
     };

@@ -3,12 +3,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use fencedlock::{
+use fencedlock_core::{
     api::FencedLock,
-    boundary::memory::MemoryBackends,
-    epoch::grant::{Grant, GrantState},
+    epoch::recorded::{Grant, GrantState},
 };
 use fencedlock_lab::{Lab, lease::acquired_at, plane::ControlPlane};
+use fencedlock_memory::MemoryBackends;
 use futures::StreamExt;
 use kube::runtime::{WatchStreamExt, watcher};
 use serde_json::json;

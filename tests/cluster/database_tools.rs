@@ -1,11 +1,11 @@
 //! What the operator reports about publications and rotating logins in PostgreSQL.
 
-use fencedlock::{
+use fencedlock_core::{
     api::{
         Extended, Verdict, WriteBoundary,
         conditions::{boundary as on_boundary, find, lock as on_lock, reason},
     },
-    epoch::grant::GrantState,
+    epoch::recorded::GrantState,
 };
 use fencedlock_lab::{Lab, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, text};

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use fencedlock::boundary::memory::MemoryBackends;
 use fencedlock_lab::{Lab, lease::acquired_at, service_account::Fixture};
+use fencedlock_memory::MemoryBackends;
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 

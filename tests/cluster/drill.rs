@@ -7,8 +7,8 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock::boundary::memory::{Behaviour, MemoryBackends};
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
+use fencedlock_memory::{Behaviour, MemoryBackends};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use fencedlock_testkit::eventually;
 use serde_json::{Value, json};
@@ -715,7 +715,7 @@ mod extended {
             lock.status
                 .unwrap()
                 .epoch
-                .map(fencedlock::epoch::Epoch::get),
+                .map(fencedlock_core::epoch::Epoch::get),
             Some(2),
             "the second copy must not acquire the lock"
         );

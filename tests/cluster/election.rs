@@ -3,16 +3,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock::{
-    api::{BoundaryVerdict, FencedLock, Verdict},
-    boundary::{
-        memory::{Behaviour, MemoryBackends},
-        proof::Bypass,
-    },
-    client::acquire::Timing,
-    operator::{Election, Scope, Settings},
-};
+use fencedlock::client::acquire::Timing;
+use fencedlock_core::api::{BoundaryVerdict, FencedLock, Verdict};
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
+use fencedlock_memory::{Behaviour, Bypass, MemoryBackends};
+use fencedlock_operator::{Election, Scope, Settings};
 use fencedlock_testkit::{TIMEOUT, eventually};
 use futures::StreamExt;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::MicroTime, jiff::Timestamp};

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use fencedlock::{
+use fencedlock_core::{
     api::{FencedLock, conditions::lock as on},
     epoch::reserve,
 };

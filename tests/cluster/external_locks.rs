@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use fencedlock::api::{Fenced, FencedLockStatus, OwnerGrant, Verdict, conditions::lock as on};
+use fencedlock_core::api::{Fenced, FencedLockStatus, OwnerGrant, Verdict, conditions::lock as on};
 use fencedlock_lab::{Lab, condition, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use fencedlock_testkit::tools::minor;
@@ -340,7 +340,7 @@ async fn no_guard_starts_to_enforce_for_a_lock_that_can_have_no_owner() {
     let _operator = lab.operator_with_short_timers().await;
     let app = db.session(&db.writer).await;
     let write_after = async |message: &str| {
-        let has_message = |b: Option<&fencedlock::api::WriteBoundary>| {
+        let has_message = |b: Option<&fencedlock_core::api::WriteBoundary>| {
             b.and_then(|b| b.status.as_ref())
                 .is_some_and(|s| s.conditions.iter().any(|c| c.message.contains(message)))
         };

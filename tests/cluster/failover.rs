@@ -1,6 +1,6 @@
 //! What the operator remembers about standbys and promotions, with a real PostgreSQL standby.
 
-use fencedlock::api::{Extended, FencedLockStatus, StandbyState, Verdict, WriteBoundary};
+use fencedlock_core::api::{Extended, FencedLockStatus, StandbyState, Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, Server, connect, sqlstate, text, until};
 use fencedlock_testkit::eventually;

@@ -10,11 +10,9 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
-    epoch::{grant::GrantState, mint::BLOCK},
-    operator::{Scope, Settings},
-};
+use fencedlock_core::epoch::{mint::BLOCK, recorded::GrantState};
 use fencedlock_lab::{Lab, RunningOperator, epoch, is_active, lease::acquired_at};
+use fencedlock_operator::{Scope, Settings};
 use http::{Request, Response, StatusCode};
 use kube::{Client, client::Body};
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::api::Verdict;
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{
     Lab,
     lease::{LONG_LEASE, acquired_at},

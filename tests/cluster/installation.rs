@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use fencedlock::api::{BoundaryVerdict, Extended, Fenced, FencedLock, Verdict, WriteBoundary};
+use fencedlock_core::api::{BoundaryVerdict, Extended, Fenced, FencedLock, Verdict, WriteBoundary};
 use fencedlock_lab::{
     Lab,
     lease::acquired_at,

@@ -2,7 +2,7 @@
 
 use std::process::Output;
 
-use fencedlock::api::Verdict;
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{Lab, lease::LONG_LEASE};
 use fencedlock_test_servers::{postgres::Db, redis};
 use serde_json::{Value, json};

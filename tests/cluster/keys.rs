@@ -1,6 +1,6 @@
 //! Shared tables and epochs from the database, with a real operator and database.
 
-use fencedlock::api::{
+use fencedlock_core::api::{
     Extended, Fenced, FencedLock, LimitName, Verdict, WriteBoundary, conditions::lock as on,
 };
 use fencedlock_lab::{Lab, RunningOperator, condition, lease::acquired_at};

@@ -9,16 +9,14 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
-    api::{BoundaryVerdict, Extended, FencedLock, Verdict, WriteBoundary},
-    client::acquire::Timing,
-    operator::{Election, Scope, Settings},
-};
+use fencedlock::client::acquire::Timing;
+use fencedlock_core::api::{BoundaryVerdict, Extended, FencedLock, Verdict, WriteBoundary};
 use fencedlock_lab::{
     Lab, RunningOperator,
     lease::acquired_at,
     service_account::{BOUNDARY, Fixture, LOCK},
 };
+use fencedlock_operator::{Election, Scope, Settings};
 use fencedlock_test_servers::{
     mysql::{self as mysql_server, INSERT, NOT_OWNER, OK},
     postgres::{Db, sqlstate, text},
@@ -874,7 +872,7 @@ mod extended {
 
         lab.declare_boundary("db", opening(spec)).await;
         lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
-        let is_taken_over = |status: &fencedlock::api::FencedLockStatus| {
+        let is_taken_over = |status: &fencedlock_core::api::FencedLockStatus| {
             status.verdict == Some(Verdict::Enforced)
                 && status
                     .grant

@@ -3,8 +3,8 @@
 
 use std::process::Command;
 
-use fencedlock::api::{Verdict, WriteBoundary, conditions::boundary as on_boundary};
 use fencedlock_client::ledger::{LedgerLocation, Roles};
+use fencedlock_core::api::{Verdict, WriteBoundary, conditions::boundary as on_boundary};
 use fencedlock_lab::{Lab, condition_of, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use std::{
     process::{Child, ChildStdout, Command, Stdio},
 };
 
-use fencedlock::api::{FencedLockStatus, Verdict};
+use fencedlock_core::api::{FencedLockStatus, Verdict};
 use fencedlock_lab::Lab;
 use fencedlock_test_servers::postgres::{Db, sqlstate, until};
 use fencedlock_testkit::{eventually_blocking, reserve_port, tools::tool};

@@ -1,6 +1,6 @@
 //! MySQL with a real operator, the command-line client as the worker, and the administrator's commands.
 
-use fencedlock::api::{BoundaryVerdict, Verdict, WriteBoundary};
+use fencedlock_core::api::{BoundaryVerdict, Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, RunningOperator};
 use fencedlock_test_servers::mysql::{INSERT, NO_CLAIM, NOT_OWNER, OK, Server, boundary, shared};
 use fencedlock_testkit::eventually;

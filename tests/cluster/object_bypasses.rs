@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use fencedlock::{
-    api::{BoundaryVerdict, GuardMode, conditions::boundary as on_boundary},
-    boundary::{Activation, Backend, ExamineRequest, proof::Examination},
-};
+use fencedlock_core::api::{BoundaryVerdict, GuardMode, conditions::boundary as on_boundary};
 use fencedlock_lab::{lease::acquired_at, plane::ControlPlane};
+use fencedlock_store::{Activation, Examination, ExamineRequest};
+use fencedlock_test_servers::{BackendExt, FindingsExt};
 use fencedlock_testkit::eventually;
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
@@ -100,7 +99,7 @@ impl ObjectFixture {
 
     async fn examined(&self, spec: Value) -> Examination {
         self.backend(spec, GuardMode::Enforce)
-            .examine(&ExamineRequest {
+            .examine_now(&ExamineRequest {
                 is_known: true,
                 is_activated: true,
                 ..ExamineRequest::default()
@@ -112,9 +111,10 @@ impl ObjectFixture {
 
 fn bypass_messages(examined: &Examination) -> Vec<&str> {
     examined
-        .bypasses
+        .findings
         .iter()
-        .map(|bypass| bypass.text.as_str())
+        .filter(|finding| finding.is_bypass())
+        .map(|bypass| bypass.message.as_str())
         .collect()
 }
 
@@ -227,11 +227,11 @@ async fn every_bypass_permission_is_reported() {
     let backend = objects.backend(spec.clone(), GuardMode::Enforce);
     assert_eq!(
         backend
-            .activate(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
+            .activate_now(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
             .await,
         Ok(Activation::Activated)
     );
-    let unread = objects.examined(spec.clone()).await.unfinished.unwrap();
+    let unread = objects.examined(spec.clone()).await.unfinished().unwrap();
     assert!(
         unread.contains("may not get secrets \"between\", which owns a target"),
         "{unread}"
@@ -239,8 +239,8 @@ async fn every_bypass_permission_is_reported() {
     objects.grant_to_operator("secrets", &["get"]);
     let closed = objects.examined(spec.clone()).await;
     assert_eq!(
-        (bypass_messages(&closed), &closed.unfinished),
-        (vec![], &None),
+        (bypass_messages(&closed), closed.unfinished()),
+        (vec![], None),
         "no bypass exists yet"
     );
 
@@ -599,7 +599,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
     let namespace = objects.lab.namespace.clone();
     let at_7 = owner(7, "worker-a", Some(objects.uid("worker-a")));
     let backend = objects.backend(spec("PodIdentity"), GuardMode::Enforce);
-    assert_eq!(backend.activate(&at_7).await, Ok(Activation::Activated));
+    assert_eq!(backend.activate_now(&at_7).await, Ok(Activation::Activated));
     let policy = "validatingadmissionpolicy";
     let binding = "validatingadmissionpolicybinding";
     for (kind, name, change, expected) in [
@@ -669,7 +669,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
         let altered = objects
             .examined(spec("PodIdentity"))
             .await
-            .guard_altered
+            .guard_altered()
             .unwrap_or_else(|| panic!("{expected}: the change is not reported"));
         assert!(
             altered.contains(name) && altered.contains(expected),
@@ -701,7 +701,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
         panic!(
             "{:?} {:?}",
             bypass_messages(&examination),
-            examination.guard_altered
+            examination.guard_altered()
         )
     };
     assert!(
@@ -715,7 +715,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
         "the fence differs from the activated one"
     );
     let unactivated = backend
-        .examine(&ExamineRequest {
+        .examine_now(&ExamineRequest {
             is_known: true,
             ..ExamineRequest::default()
         })
@@ -727,7 +727,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
         "a difference is expected until the spec is activated"
     );
     assert_eq!(
-        backend.activate(&at_7).await,
+        backend.activate_now(&at_7).await,
         Ok(Activation::Activated),
         "reactivation repairs the fence"
     );
@@ -767,12 +767,12 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
         owner: Some(at_7),
         ..ExamineRequest::default()
     };
-    let examination = backend.examine(&request).await.unwrap();
+    let examination = backend.examine_now(&request).await.unwrap();
     let [text] = bypass_messages(&examination)[..] else {
         panic!(
             "{:?} {:?}",
             bypass_messages(&examination),
-            examination.guard_altered
+            examination.guard_altered()
         )
     };
     assert!(
@@ -783,12 +783,12 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
     );
     let at_8 = owner(8, "worker-a", Some(objects.uid("worker-a")));
     assert_eq!(
-        backend.activate(&at_8).await,
+        backend.activate_now(&at_8).await,
         Ok(Activation::Activated),
         "a new epoch repairs the fence"
     );
     let examination = backend
-        .examine(&ExamineRequest {
+        .examine_now(&ExamineRequest {
             owner: Some(at_8),
             ..request
         })

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use fencedlock::{
+use fencedlock_core::{
     api::{FencedLock, conditions::lock as on},
-    epoch::grant::GrantState,
-    operator::{Scope, Settings, check},
+    epoch::recorded::GrantState,
 };
 use fencedlock_lab::{Lab, condition, has_condition, lease::acquired_at};
+use fencedlock_operator::{Scope, Settings, check};
 use fencedlock_testkit::eventually;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, api::PostParams};
@@ -288,7 +288,7 @@ mod extended {
 
         // The locks recover automatically when the permissions are restored.
         set_rules(&lab, &names[5], &boundaries);
-        let is_active = |s: &fencedlock::api::FencedLockStatus| {
+        let is_active = |s: &fencedlock_core::api::FencedLockStatus| {
             s.grant
                 .as_ref()
                 .is_some_and(|g| g.state == GrantState::Active)

@@ -1,7 +1,5 @@
 //! Pins what users see for each kind of result of a proof: verdicts, conditions, limits, problems and
 //! warnings. The expected text is in `pinned_statuses.txt`.
-//!
-//! The scripted stores implement the released traits, so this is also the test of their adapters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,16 +7,20 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock::{
-    api::{LimitName, WriteBoundary},
-    boundary::{
-        Activation, Backend, BackendError, Backends, Change, ChangeCallback, ExamineError,
-        ExamineRequest, Observation, Owner, RefusedLogins, Report,
-        memory::{Memory, canary::Flaw},
-        proof::{Bypass, Examination, NamedLimit, OtherGuard},
-    },
-    operator::{self, Scope, Settings},
+use fencedlock_core::api::{
+    Extended, FencedLock, Fix, FixExt, LimitName, Problem, ProblemExt, WriteBoundary,
+    conditions::reason,
 };
+use fencedlock_lab::Lab;
+use fencedlock_memory::{Memory, canary::Flaw};
+use fencedlock_operator::{self as operator, Scope, Settings};
+use fencedlock_rules::finding::{Finding, Obstacle, Reason};
+use fencedlock_store::{
+    Backend, Backends, Change, ChangeCallback, Examination, ExamineError, ExamineRequest, Handover,
+    Observation, Owner, PollCallback, QueuedExamination, RefusedLogins, StoreError, Urgency,
+    proof::OtherGuard, unqueued,
+};
+use fencedlock_test_servers::BackendExt;
 use futures::future::BoxFuture;
 use k8s_openapi::api::events::v1::Event;
 use kube::{Api, ResourceExt, api::ListParams};
@@ -26,9 +28,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use fencedlock_lab::Lab;
-
-type ExamineResult = Result<Report, ExamineError>;
+type ExamineResult = Result<Examination, ExamineError>;
 
 /// A store whose proofs return what the test has set.
 struct Scripted {
@@ -43,7 +43,7 @@ impl std::fmt::Debug for Scripted {
 }
 
 impl Backend for Scripted {
-    fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
+    fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
         Box::pin(async {
             Ok(Observation {
                 fence: None,
@@ -52,22 +52,23 @@ impl Backend for Scripted {
         })
     }
 
-    fn activate<'a>(&'a self, _: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
+    fn activate<'a>(
+        &'a self,
+        _: &'a Owner,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Handover, StoreError>> {
         panic!("no lock has an owner")
     }
 
     fn examine<'a>(
         &'a self,
         _: &'a ExamineRequest,
-    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
-        panic!("the operator asks for reports")
+        _: Urgency,
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
+        unqueued(async { self.result.lock().clone() })
     }
 
-    fn report<'a>(&'a self, _: &'a ExamineRequest) -> BoxFuture<'a, ExamineResult> {
-        Box::pin(async { self.result.lock().clone() })
-    }
-
-    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
+    fn follow(&self, on_change: ChangeCallback, _: PollCallback) -> Option<BoxFuture<'static, ()>> {
         *self.on_change.lock() = Some(on_change);
         Some(Box::pin(std::future::pending()))
     }
@@ -77,7 +78,11 @@ impl Backend for Scripted {
 struct Stores(BTreeMap<&'static str, Arc<Scripted>>);
 
 impl Backends for Stores {
-    fn backend(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
+    fn backend(
+        &self,
+        boundary: &Extended<WriteBoundary>,
+        _: Option<&FencedLock>,
+    ) -> Option<Arc<dyn Backend>> {
         Some(self.0[boundary.name_any().as_str()].clone())
     }
 }
@@ -90,123 +95,126 @@ struct Case {
     later: Option<ExamineResult>,
 }
 
-async fn probed(flaws: &[Flaw]) -> Report {
+async fn probed(flaws: &[Flaw]) -> Examination {
     let store = Memory::default();
     store.flaw(flaws.iter().copied());
     store.report(&ExamineRequest::default()).await.unwrap()
 }
 
-fn changed(report: &Report, changes: &[fn(&mut Report)]) -> ExamineResult {
+fn changed(report: &Examination, changes: &[fn(&mut Examination)]) -> ExamineResult {
     let mut report = report.clone();
     changes.iter().for_each(|change| change(&mut report));
     Ok(report)
 }
 
-fn problem(reason: &str, message: &str) -> fencedlock::api::Problem {
-    serde_json::from_value(
-        json!({"reason": reason, "message": message, "fix": {"sql": "SELECT 1;"}}),
-    )
-    .unwrap()
+fn fix() -> Option<Fix> {
+    Fix::sql(["SELECT 1;".to_owned()])
 }
 
-fn altered(report: &mut Report) {
-    report.examination.guard_altered = Some("a trigger is missing".into());
-}
-
-fn shared(report: &mut Report) {
-    report.examination.shared = Some("another lock guards table t".into());
-}
-
-fn bypass(report: &mut Report) {
-    for text in ["role a owns the table", "role b is a superuser"] {
-        report.examination.bypasses.push(Bypass {
-            by_writer: false,
-            text: text.into(),
-        });
-    }
+fn altered(report: &mut Examination) {
     report
-        .problems
-        .push(problem("BypassFound", "role a owns the table"));
+        .findings
+        .push(Finding::new(Reason::GuardAltered, "a trigger is missing"));
 }
 
-fn writer_bypass(report: &mut Report) {
-    report.examination.bypasses.push(Bypass {
-        by_writer: true,
-        text: "writer w may truncate".into(),
-    });
+fn shared(report: &mut Examination) {
+    report.findings.push(Finding::new(
+        Reason::TargetShared,
+        "another lock guards table t",
+    ));
+}
+
+fn bypass(report: &mut Examination) {
+    report.findings.extend([
+        Finding::bypass(false, "role a owns the table").with_fix(fix()),
+        Finding::bypass(false, "role b is a superuser"),
+    ]);
+}
+
+fn writer_bypass(report: &mut Examination) {
     report
-        .problems
-        .insert(0, problem("BypassFound", "writer w may truncate"));
+        .findings
+        .push(Finding::bypass(true, "writer w may truncate").with_fix(fix()));
 }
 
-fn not_durable(report: &mut Report) {
-    report.examination.not_durable = Some("fsync is off".into());
-}
-
-fn limit(report: &mut Report) {
-    let detail = "standby s is asynchronous".into();
-    report.examination.limits.push(NamedLimit {
-        name: LimitName::FailoverMayForget,
-        detail,
-    });
-}
-
-fn no_claim(report: &mut Report) {
-    let detail = "no writer has sent a claim".into();
-    report.examination.limits.push(NamedLimit {
-        name: LimitName::NoClaimSeen,
-        detail,
-    });
-}
-
-fn unprobed(report: &mut Report) {
-    report.examination.answers = None;
-}
-
-fn unfinished(report: &mut Report) {
-    report.examination.answers = None;
-    report.examination.unfinished = Some("the statement timed out".into());
-}
-
-fn withheld(report: &mut Report) {
-    let message = "the guard would be published";
-    (report.examination.answers, report.examination.unfinished) = (None, Some(message.into()));
-    (report.voids_proof, report.unproven_reason) = (true, Some("SideEffectNotAccepted"));
+fn not_durable(report: &mut Examination) {
     report
-        .problems
-        .push(problem("SideEffectNotAccepted", message));
+        .findings
+        .push(Finding::new(Reason::NotDurable, "fsync is off"));
 }
 
-fn unsupported(report: &mut Report) {
-    (report.examination.answers, report.examination.unfinished) =
-        (None, Some("t is a hypertable".into()));
-    (report.voids_proof, report.unproven_reason) = (true, Some("NotSupported"));
+fn limit(report: &mut Examination) {
+    report.findings.push(Finding::limit(
+        LimitName::FailoverMayForget,
+        "standby s is asynchronous",
+    ));
 }
 
-fn remarks(report: &mut Report) {
-    report.examination.notes = vec!["a first note".into(), "a second note".into()];
-    report.examination.others = vec![OtherGuard {
+fn no_claim(report: &mut Examination) {
+    report.findings.push(Finding::limit(
+        LimitName::NoClaimSeen,
+        "no writer has sent a claim",
+    ));
+}
+
+fn unprobed(report: &mut Examination) {
+    report.answers = None;
+}
+
+fn unfinished(report: &mut Examination) {
+    unprobed(report);
+    report
+        .findings
+        .end_early(Obstacle::failure(None), "the statement timed out");
+}
+
+fn withheld(report: &mut Examination) {
+    unprobed(report);
+    report.voids_proof = true;
+
+    let cause = Reason::Unfinished(Obstacle::named(reason::SIDE_EFFECT_NOT_ACCEPTED));
+    report
+        .findings
+        .push(Finding::new(cause, "the guard would be published").with_fix(fix()));
+}
+
+fn unsupported(report: &mut Examination) {
+    unprobed(report);
+    report.voids_proof = true;
+    report
+        .findings
+        .end_early(Obstacle::named(reason::NOT_SUPPORTED), "t is a hypertable");
+}
+
+fn remarks(report: &mut Examination) {
+    report.findings.extend([
+        Finding::new(
+            Reason::CannotTerminate,
+            "the operator may not signal backends",
+        ),
+        Finding::new(Reason::Note, "a first note"),
+        Finding::new(Reason::Note, "a second note"),
+    ]);
+    report.others = vec![OtherGuard {
         boundary: "NAMESPACE/gone".into(),
         tables: vec!["u".into()],
     }];
-    report.cannot_terminate = Some("the operator may not signal backends".into());
 }
 
-fn unlisted(report: &mut Report) {
-    let (workers, unlisted) = (vec!["w".into()], vec!["web".into()]);
+fn unlisted(report: &mut Examination) {
     report.refused_logins = Some(RefusedLogins {
-        workers,
-        unlisted,
+        workers: vec!["w".into()],
+        unlisted: vec!["web".into()],
         administrators: Vec::new(),
     });
     report
-        .problems
-        .push(problem("WriterNotListed", "web may write"));
+        .findings
+        .advise([Problem::new(reason::WRITER_NOT_LISTED, "web may write").with_fix(fix())]);
 }
 
 async fn cases() -> Vec<Case> {
     let clean = probed(&[]).await;
-    let with = |changes: &[fn(&mut Report)]| changed(&clean, changes);
+    let with = |changes: &[fn(&mut Examination)]| changed(&clean, changes);
     let case = |name, first| Case {
         name,
         spec: json!({}),
@@ -223,10 +231,10 @@ async fn cases() -> Vec<Case> {
     };
     let accepted = json!({"riskAcceptance": {"covers": ["FailoverMayForget"], "acceptedBy": "the team",
         "reason": "it is rare", "expires": "2099-01-01T00:00:00Z"}});
-    let timeout = || Err(BackendError::Unreachable("connection refused".into()).into());
+    let timeout = || Err(StoreError::unreachable("connection refused").into());
     let rejected = || {
-        Err(ExamineError::VoidsProof(BackendError::Refused(
-            "table t is gone".into(),
+        Err(ExamineError::VoidsProof(StoreError::refused(
+            "table t is gone",
         )))
     };
     vec![
@@ -396,10 +404,7 @@ async fn each_result_of_an_examination_has_its_pinned_status() {
         name, spec, first, ..
     } in &mut cases
     {
-        for other in first
-            .iter_mut()
-            .flat_map(|report| &mut report.examination.others)
-        {
+        for other in first.iter_mut().flat_map(|report| &mut report.others) {
             other.boundary = other.boundary.replace("NAMESPACE", &lab.namespace);
         }
         let lock = json!({"class": "CorrectnessCritical", "purpose": "a test",

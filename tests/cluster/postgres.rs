@@ -3,21 +3,20 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock::{
-    api::{
-        BoundaryVerdict, GuardMode, Verdict, WriteBoundary, WriteBoundaryStatus,
-        conditions::{boundary as on_boundary, lock as on},
-    },
-    boundary::{
-        Backend, ExamineRequest,
-        memory::{Behaviour, MemoryBackends},
-        postgres::{BoundaryRef, ConnectionSource, Postgres},
-    },
+use fencedlock_core::api::{
+    BoundaryVerdict, GuardMode, Verdict, WriteBoundary, WriteBoundaryStatus,
+    conditions::{boundary as on_boundary, lock as on},
 };
 use fencedlock_lab::{
     Lab, RunningOperator, condition_of, is_active, lease::acquired_at, plane::ControlPlane,
 };
-use fencedlock_test_servers::postgres::{Db, connect, sqlstate, text};
+use fencedlock_memory::{Behaviour, MemoryBackends};
+use fencedlock_postgres::{BoundaryRef, Postgres};
+use fencedlock_store::{ConnectionSource, ExamineRequest};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, connect, sqlstate, text},
+};
 use fencedlock_testkit::eventually;
 use k8s_openapi::{api::core::v1::Secret, jiff::Timestamp};
 use kube::{
@@ -245,7 +244,7 @@ async fn observing_comes_first_and_enforcing_is_one_edit() {
             .boundaries
             .first()
             .filter(|entry| entry.observed_generation == Some(2));
-        entry.is_some_and(|entry| entry.mode == Some(fencedlock::api::GuardMode::Observe))
+        entry.is_some_and(|entry| entry.mode == Some(fencedlock_core::api::GuardMode::Observe))
     })
     .await;
     lab.until_shown("the table to show the default mode", async || {
@@ -386,7 +385,7 @@ async fn replica_does_not_overwrite_a_newer_finding() {
         .await;
     until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     // Another replica records a finding, minutes before this one's next proof.
-    let bypass = fencedlock::boundary::proof::Bypass {
+    let bypass = fencedlock_memory::Bypass {
         by_writer: true,
         text: "writer role \"app\" owns table t".into(),
     };
@@ -536,7 +535,7 @@ async fn a_fence_that_went_back_is_raised_again() {
         );
         let owner = if is_owned { "z" } else { "" };
         let is_raised = move |b: Option<&WriteBoundary>| {
-            let is_at = |f: &fencedlock::api::Fence| f.epoch.get() == 3 && f.holder == owner;
+            let is_at = |f: &fencedlock_core::api::Fence| f.epoch.get() == 3 && f.holder == owner;
             b.and_then(|b| b.status.as_ref()).is_some_and(|s| {
                 s.verdict == Some(BoundaryVerdict::Proven) && s.fence.as_ref().is_some_and(is_at)
             })
@@ -633,7 +632,7 @@ async fn a_declaration_that_a_restore_took_back_counts_again() {
         Arc::default(),
     );
     let refused = late
-        .examine(&ExamineRequest::default())
+        .examine_now(&ExamineRequest::default())
         .await
         .unwrap_err()
         .to_string();
@@ -716,7 +715,7 @@ async fn a_conditional_update_is_proven_and_its_limits_are_accepted() {
     // Under AfterActivation the new owner does not start: there is nothing to activate.
     lab.declare_spec("a", critical_lock()).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    let names_contract = |status: &fencedlock::api::FencedLockStatus| {
+    let names_contract = |status: &fencedlock_core::api::FencedLockStatus| {
         status.conditions.iter().any(|c| {
             c.type_ == on::EPOCH_ACTIVE
                 && c.status == "False"
@@ -1095,7 +1094,8 @@ async fn orphaned_guard_is_reported_and_removed() {
     );
     lab.until("a", "active", |s| {
         s.grant.as_ref().is_some_and(|g| {
-            g.holder.as_str() == "y" && g.state == fencedlock::epoch::grant::GrantState::Active
+            g.holder.as_str() == "y"
+                && g.state == fencedlock_core::epoch::recorded::GrantState::Active
         })
     })
     .await;

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use fencedlock::api::{
+use fencedlock_core::api::{
     BoundaryVerdict, Extended, FencedLock, Verdict, WriteBoundary, conditions::lock as on,
 };
 use fencedlock_lab::{

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use fencedlock::api::Verdict;
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, Server, sqlstate, text};
 use fencedlock_testkit::{eventually, tools::tool};
@@ -380,7 +380,7 @@ mod extended {
     async fn a_failure_leads_to_its_cause_with_one_command() {
         let (lab, db) = (Lab::new().await, Db::new().await);
         let _operator = enforced(&lab, &db).await;
-        let trigger = fencedlock::boundary::postgres::trigger(&lab.namespace, "db", "a");
+        let trigger = fencedlock_postgres::trigger(&lab.namespace, "db", "a");
         db.admin
             .batch_execute(&format!("drop trigger \"{trigger}\" on t"))
             .await

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock::api::{BoundaryVerdict, Verdict};
+use fencedlock_core::api::{BoundaryVerdict, Verdict};
 use fencedlock_lab::{
     Lab, RunningOperator,
     lease::acquired_at,

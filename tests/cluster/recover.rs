@@ -8,11 +8,9 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock::{
-    api::{FencedLock, WriteBoundary},
-    boundary::memory::{Behaviour, MemoryBackends},
-};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_memory::{Behaviour, MemoryBackends};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, api::DeleteParams};

@@ -1,7 +1,7 @@
 //! Redis with a real operator: unmodified applications take a lock with `fencedlock run`, and the server
 //! refuses the former owner.
 
-use fencedlock::api::{BoundaryVerdict, Verdict, WriteBoundary};
+use fencedlock_core::api::{BoundaryVerdict, Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, is_active, lease::acquired_at};
 use fencedlock_test_servers::redis::Server;
 use fencedlock_testkit::eventually;
@@ -177,7 +177,7 @@ async fn unrestricted_server_is_reported() {
     .await;
     assert_eq!(
         declared.spec.mode,
-        Some(fencedlock::api::GuardMode::Observe)
+        Some(fencedlock_core::api::GuardMode::Observe)
     );
     lab.lease("a")
         .put(Some("unprepared"), Some(0), acquired_at(0))

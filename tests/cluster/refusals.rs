@@ -1,6 +1,6 @@
 //! What a lock shows about refused writes. Proofs are five minutes apart here, so only the polls can find them.
 
-use fencedlock::api::{Verdict, conditions::lock as on};
+use fencedlock_core::api::{Verdict, conditions::lock as on};
 use fencedlock_lab::{Lab, condition, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
 use fencedlock_testkit::eventually;

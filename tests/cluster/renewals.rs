@@ -1,7 +1,7 @@
 //! A steady state causes no writes, according to the API server's audit log. A takeover is the positive
 //! control.
 
-use fencedlock::api::conditions::lock as on;
+use fencedlock_core::api::conditions::lock as on;
 use fencedlock_lab::{Lab, is_active, lease::acquired_at};
 
 /// Counts the operator's write requests for objects with this name.

@@ -1,7 +1,7 @@
 //! Real restores of etcd, the database or both, and a namespace that moves to another cluster. Afterwards the
 //! next epoch exceeds all earlier ones, and former owners are refused.
 
-use fencedlock::api::{Verdict, WriteBoundary};
+use fencedlock_core::api::{Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, admin, epoch, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
 use kube::api::DeleteParams;
@@ -153,7 +153,7 @@ async fn after_a_restore_the_next_epoch_is_above_everything() {
             assert_refused(&lab, &db, &[(1, "x"), (2, "y"), (3, "z")]).await;
         }
         lab.lease("a").put(Some("w"), Some(9), acquired_at(9)).await;
-        let is_granted = |s: &fencedlock::api::FencedLockStatus| {
+        let is_granted = |s: &fencedlock_core::api::FencedLockStatus| {
             s.grant.as_ref().is_some_and(|g| g.holder.as_str() == "w")
         };
         lab.until("a", "a grant for w", |s| {

@@ -7,12 +7,12 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock::{
+use fencedlock_core::{
     api::{FencedLockStatus, Verdict, conditions::lock as on},
-    boundary::memory::{Behaviour, MemoryBackends},
-    epoch::{Epoch, grant::GrantState},
+    epoch::{Epoch, recorded::GrantState},
 };
 use fencedlock_lab::{Lab, has_condition, lease::acquired_at};
+use fencedlock_memory::{Behaviour, MemoryBackends};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use serde_json::json;
 
@@ -82,7 +82,7 @@ pub fn revoke(lab: &Lab, extra_args: &[&str]) -> (i32, String, String) {
 
 /// Whether a revocation with this epoch is active.
 fn is_revoked_at(status: &FencedLockStatus, epoch: u64) -> bool {
-    let is_this = |r: &fencedlock::epoch::revoke::RevocationStatus| {
+    let is_this = |r: &fencedlock_core::epoch::revoke::RevocationStatus| {
         r.epoch.get() == epoch && r.state == GrantState::Active
     };
     status.grant.is_none() && status.revoked.as_ref().is_some_and(is_this)

@@ -5,8 +5,7 @@
 
 use std::fs;
 
-use fencedlock::api::Verdict;
-use fencedlock_core::api::merge_additions;
+use fencedlock_core::api::{Verdict, merge_additions};
 use fencedlock_lab::{
     Lab,
     lease::acquired_at,

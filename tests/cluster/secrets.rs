@@ -2,11 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use fencedlock::{
-    api::{BoundaryVerdict, WriteBoundary},
-    boundary::{Backends, BuiltInBackends},
-};
+use fencedlock_core::api::{BoundaryVerdict, WriteBoundary};
 use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_registry::BuiltInBackends;
+use fencedlock_store::Backends;
 use fencedlock_test_servers::{
     postgres::{Db, Server, connect, text},
     redis as redis_server,
@@ -121,7 +120,7 @@ async fn try_connection(lab: &Lab, spec: &Value) -> String {
     let mut boundary = WriteBoundary::new("db", spec);
     boundary.metadata.namespace = Some(lab.namespace.clone());
     let backend = BuiltInBackends::new(lab.admin.clone())
-        .backend(&boundary)
+        .reader(&boundary.into())
         .unwrap();
     let outcome = backend
         .observe()

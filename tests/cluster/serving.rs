@@ -2,8 +2,8 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use fencedlock::operator::{Scope, Settings};
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
+use fencedlock_operator::{Scope, Settings};
 use fencedlock_test_servers::postgres::{Db, text};
 use fencedlock_testkit::{eventually, proxy::Proxy, reserve_port};
 use kube::Client;

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use fencedlock::{
-    api::conditions::lock as on,
-    boundary::memory::{Behaviour, MemoryBackends},
-};
+use fencedlock_core::api::conditions::lock as on;
 use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_memory::{Behaviour, MemoryBackends};
 use fencedlock_testkit::eventually;
 use kube::{
     ResourceExt,

@@ -7,14 +7,12 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock::{
-    api::{
-        FencedLock, FencedLockStatus, OwnerGrant, Verdict,
-        conditions::{boundary as on_boundary, find, lock as on},
-    },
-    boundary::memory::{Behaviour, MemoryBackends},
+use fencedlock_core::api::{
+    FencedLock, FencedLockStatus, OwnerGrant, Verdict,
+    conditions::{boundary as on_boundary, find, lock as on},
 };
 use fencedlock_lab::{Lab, condition, has_condition, is_active, lease::acquired_at};
+use fencedlock_memory::{Behaviour, MemoryBackends};
 use fencedlock_testkit::{TIMEOUT, eventually, tools::tool};
 use k8s_openapi::{
     api::events::v1::Event,
@@ -181,7 +179,7 @@ async fn an_acceptance_expires_by_itself() {
         "accepted is not enforced"
     );
     let has_acceptance_reason = |reason: &'static str| {
-        move |b: Option<&fencedlock::api::WriteBoundary>| {
+        move |b: Option<&fencedlock_core::api::WriteBoundary>| {
             let condition = b
                 .and_then(|b| b.status.as_ref())
                 .and_then(|s| find(&s.conditions, on_boundary::ACCEPTANCE_LASTS));
@@ -261,7 +259,7 @@ async fn an_acceptance_expires_by_itself() {
         })
         .await;
     assert_eq!(condition(&expired, on::COMPLIANT).status, "False");
-    let is_expired = |b: Option<&fencedlock::api::WriteBoundary>| {
+    let is_expired = |b: Option<&fencedlock_core::api::WriteBoundary>| {
         b.and_then(|b| b.status.as_ref())
             .is_some_and(|s| s.reason.as_deref() == Some("RiskAcceptanceExpired"))
     };

@@ -14,7 +14,7 @@ use std::{
     process::{Command, Output},
 };
 
-use fencedlock::api::{Verdict, conditions::lock as on};
+use fencedlock_core::api::{Verdict, conditions::lock as on};
 use fencedlock_lab::{
     Lab, has_condition,
     lease::{LONG_LEASE, acquired_at},
@@ -508,7 +508,7 @@ async fn the_rust_example_writes_with_its_claim() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unchanged_redis_logins_are_named_without_their_secrets() {
     let lab = Lab::new().await;
-    let backends = fencedlock::boundary::memory::MemoryBackends::default();
+    let backends = fencedlock_memory::MemoryBackends::default();
     backends.of(&lab.namespace, "db");
     let _operator = lab
         .operator_with(&[&lab.namespace], std::sync::Arc::new(backends))

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 type Requirement = (&'static str, String);
 
 fn spec_schema() -> Value {
-    let crds = fencedlock::api::crd::all().unwrap();
+    let crds = fencedlock_core::api::crd::all().unwrap();
     let crd = crds
         .iter()
         .find(|crd| crd.spec.names.kind == "WriteBoundary")

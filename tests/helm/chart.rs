@@ -39,9 +39,9 @@ fn a_value_that_is_wrong_or_misspelt_is_refused_by_its_name() {
 /// The chart renders the generated CRDs verbatim, including the formatting of numbers.
 #[test]
 fn chart_installs_the_generated_crds() {
-    for crd in fencedlock::api::crd::all().unwrap() {
-        let name = fencedlock::api::crd::file_name(&crd);
-        let generated = fencedlock::api::crd::to_yaml(&crd).unwrap();
+    for crd in fencedlock_core::api::crd::all().unwrap() {
+        let name = fencedlock_core::api::crd::file_name(&crd);
+        let generated = fencedlock_core::api::crd::to_yaml(&crd).unwrap();
         let packaged =
             std::fs::read_to_string(Path::new(CHART).join("files/crds").join(&name)).unwrap();
         assert_eq!(packaged, generated, "{name}: make generate");

@@ -8,10 +8,8 @@
 
 use std::time::Instant;
 
-use fencedlock::{
-    api::BoundaryStatus,
-    operator::decide::enrolment::{is_enrolled, retains_all},
-};
+use fencedlock_core::api::BoundaryStatus;
+use fencedlock_operator::decide::enrolment::{is_enrolled, retains_all};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use stateright::{Checker, HasDiscoveries, Model, Property};
 

@@ -31,16 +31,15 @@ mod tickets;
 
 use std::{collections::BTreeSet, time::Instant};
 
-use fencedlock::{
-    boundary::{self, Activation, Fence},
-    epoch::{
-        Epoch, Holder,
-        grant::{Grant, GrantDecision, GrantInput, GrantState, LeaseRead, decide},
-        mint::{BLOCK, Reservation, TrustedFence},
-        revoke::{Revocation, RevocationStatus},
-        term::{LeaseView, Term},
-    },
+use fencedlock_core::epoch::{
+    Epoch, Holder,
+    grant::{GrantDecision, GrantInput, LeaseRead, decide},
+    mint::{BLOCK, Reservation, TrustedFence},
+    recorded::{Grant, GrantState},
+    revoke::{Revocation, RevocationStatus},
+    term::{LeaseView, Term},
 };
+use fencedlock_store::{self as boundary, Activation, Fence};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 

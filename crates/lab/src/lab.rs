@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::api::{FencedLock, FencedLockStatus, WriteBoundary};
+use fencedlock_core::api::{FencedLock, FencedLockStatus, WriteBoundary};
 use fencedlock_operator::{self as operator, Metrics, Scope, Settings};
 use fencedlock_registry::{BuiltInBackends, BuiltInBackendsExt};
 use fencedlock_store::{Backends, Timers};
@@ -441,7 +441,7 @@ impl Lab {
             "metadata": {"name": name},
             "spec": spec,
         });
-        Api::<fencedlock::api::Extended<WriteBoundary>>::namespaced(
+        Api::<fencedlock_core::api::Extended<WriteBoundary>>::namespaced(
             self.admin.clone(),
             &self.namespace,
         )
@@ -572,10 +572,10 @@ impl Lab {
 }
 
 pub fn is_active(status: &FencedLockStatus, epoch: u64, holder: &str) -> bool {
-    let active = |g: &fencedlock::epoch::grant::Grant| {
+    let active = |g: &fencedlock_core::epoch::recorded::Grant| {
         g.epoch.get() == epoch
             && g.holder.as_str() == holder
-            && g.state == fencedlock::epoch::grant::GrantState::Active
+            && g.state == fencedlock_core::epoch::recorded::GrantState::Active
     };
     status.grant.as_ref().is_some_and(active)
 }

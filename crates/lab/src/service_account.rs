@@ -5,12 +5,13 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
+use fencedlock_core::{
     api::WriteBoundary,
-    boundary::{Activation, Backend, Backends, BuiltInBackends, Handover, Owner},
     epoch::{Epoch, Holder},
-    operator::{Scope, Settings},
 };
+use fencedlock_operator::{Scope, Settings};
+use fencedlock_registry::BuiltInBackends;
+use fencedlock_store::{Activation, Backend, Backends, Handover, Owner};
 use fencedlock_testkit::{
     eventually,
     tools::{CHART, helm},
@@ -131,10 +132,10 @@ pub fn is_refused(reply: &Reply) -> bool {
     reply.status == 403 && reply.message.contains("has no active grant")
 }
 
-/// Calls `hand_over` until the owner is admitted.
+/// Repeats the activation until the owner is admitted.
 pub async fn activate(backend: &dyn Backend, owner: &Owner) {
     eventually("the owner to be activated", async || {
-        match backend.hand_over(owner, true).await {
+        match backend.activate(owner, true).await {
             Ok(Handover::Finished(Activation::Activated | Activation::Unchanged)) => Ok(()),
             other => Err(other),
         }
@@ -142,10 +143,10 @@ pub async fn activate(backend: &dyn Backend, owner: &Owner) {
     .await;
 }
 
-/// Calls `hand_over` until every API server has confirmed the closed fence. Fails if it opens.
+/// Repeats the activation until every API server has confirmed the closed fence. Fails if it opens.
 pub async fn until_draining(backend: &dyn Backend, owner: &Owner) {
     eventually("the fence to close", async || {
-        match backend.hand_over(owner, true).await.unwrap() {
+        match backend.activate(owner, true).await.unwrap() {
             Handover::Draining(_) => true,
             Handover::Finished(Activation::Blocked(_)) => false,
             other => panic!("expected a drain: {other:?}"),
@@ -268,7 +269,7 @@ impl Fixture {
     /// The backend of the declared boundary in a newly started operator process.
     pub async fn backend(&self, drain: Duration) -> Arc<dyn Backend> {
         self.backends(drain)
-            .backend(&self.lab.boundaries().get(BOUNDARY).await.unwrap())
+            .reader(&self.lab.boundaries().get(BOUNDARY).await.unwrap().into())
             .unwrap()
     }
 

@@ -5,11 +5,9 @@ use std::{
     process::Command,
 };
 
-use fencedlock::{
-    api::Fenced,
-    operator::{Scope, check},
-};
+use fencedlock_core::api::Fenced;
 use fencedlock_lab::{Lab, admin, lease::acquired_at, plane::ControlPlane};
+use fencedlock_operator::{Scope, check};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
 use fencedlock_testkit::{
     repository,

@@ -3,11 +3,11 @@
 
 use std::{collections::BTreeSet, path::PathBuf, process::Command};
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Backend, ExamineRequest, kubernetes::Kubernetes},
-};
+use fencedlock_core::api::GuardMode;
+use fencedlock_kubernetes::objects::Kubernetes;
 use fencedlock_lab::{admin, plane::ControlPlane};
+use fencedlock_store::ExamineRequest;
+use fencedlock_test_servers::{BackendExt, FindingsExt};
 use fencedlock_testkit::tools::{CHART, helm, minor};
 
 use crate::objects::spec;
@@ -91,13 +91,13 @@ async fn upgrade_each(name: &str, releases: &[PathBuf]) {
     );
     let altered = async || {
         backend
-            .examine(&ExamineRequest {
+            .examine_now(&ExamineRequest {
                 is_known: true,
                 ..ExamineRequest::default()
             })
             .await
             .unwrap()
-            .guard_altered
+            .guard_altered()
     };
 
     for version in releases {

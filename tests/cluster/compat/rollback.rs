@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use fencedlock::api::{BoundaryVerdict, Verdict, WriteBoundary};
+use fencedlock_core::api::{BoundaryVerdict, Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, admin, plane::ControlPlane};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use fencedlock_testkit::{

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use fencedlock::api::Verdict;
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{Lab, admin, lease::acquired_at, plane::ControlPlane, requests::Requester};
 use fencedlock_test_servers::{
     mysql::{self, NOT_OWNER, OK},

@@ -13,14 +13,12 @@ mod transitions;
 
 use std::collections::BTreeSet;
 
-use fencedlock::{
-    api::{
-        MAX_BOUNDARIES,
-        crd::{RULES, Rule},
-    },
-    audit::schema,
+use fencedlock_core::api::{
+    MAX_BOUNDARIES,
+    crd::{RULES, Rule},
 };
 use fencedlock_lab::Lab;
+use fencedlock_rules::schema;
 use fencedlock_testkit::tools::minor;
 use kube::Client;
 use serde_json::{Value, json};

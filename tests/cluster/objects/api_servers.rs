@@ -25,12 +25,12 @@ async fn every_api_server_is_tried() {
             .with_servers(ApiServers::These(servers))
     };
     assert_eq!(
-        backend_with(vec![]).activate(&at_7).await,
+        backend_with(vec![]).activate_now(&at_7).await,
         Ok(Activation::Activated)
     );
     let examine = async |servers| {
         backend_with(servers)
-            .examine(&ExamineRequest::default())
+            .examine_now(&ExamineRequest::default())
             .await
             .unwrap()
     };
@@ -39,7 +39,7 @@ async fn every_api_server_is_tried() {
         good.answers.as_ref().unwrap().of(Probe::StaleRefused),
         Some(&Outcome::Passed),
         "{:?}",
-        good.unfinished
+        good.unfinished()
     );
     let bad = examine(vec![first.clone(), second, unenforcing]).await;
     let failed = bad
@@ -54,7 +54,7 @@ async fn every_api_server_is_tried() {
         "{failed:?}"
     );
     let (findings, proven) = conclude(&bad, None, Some(1), Timestamp::now());
-    assert!(findings.stale_accepted.is_some() && proven.is_none());
+    assert!(findings.stale_accepted().is_some() && proven.is_none());
     // A cluster that is too old for policies is identified by its version.
     let since_36 = if has_mutating_policy() {
         ",MutatingAdmissionPolicy"
@@ -77,10 +77,10 @@ async fn every_api_server_is_tried() {
         GuardMode::Enforce,
     );
     let message = old
-        .examine(&ExamineRequest::default())
+        .examine_now(&ExamineRequest::default())
         .await
         .unwrap()
-        .unfinished
+        .unfinished()
         .unwrap();
     assert!(
         message.contains("this cluster (Kubernetes v1.")
@@ -163,12 +163,13 @@ mod extended {
             let examined = objects
                 .backend(spec("PodIdentity"), GuardMode::Enforce)
                 .with_servers(servers)
-                .examine(&ExamineRequest::default())
+                .examine_now(&ExamineRequest::default())
                 .await
                 .unwrap();
             examined
                 .answers
-                .unwrap_or_else(|| panic!("{:?}", examined.unfinished))
+                .as_ref()
+                .unwrap_or_else(|| panic!("{:?}", examined.unfinished()))
                 .of(Probe::StaleRefused)
                 .cloned()
                 .unwrap()

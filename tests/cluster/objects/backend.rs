@@ -10,15 +10,18 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
         let backend = objects.backend(spec(claim), GuardMode::Enforce);
         assert_eq!(
             backend
-                .activate(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
+                .activate_now(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
                 .await,
             Ok(Activation::Activated)
         );
-        let examined = backend.examine(&ExamineRequest::default()).await.unwrap();
+        let examined = backend
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap();
         let answers = examined
             .answers
             .as_ref()
-            .unwrap_or_else(|| panic!("{claim}: {:?}", examined.unfinished));
+            .unwrap_or_else(|| panic!("{claim}: {:?}", examined.unfinished()));
         for probe in Probe::ALL {
             match requirement(probe, &examined.profile) {
                 ProbeRequirement::MustPass | ProbeRequirement::PassOrLimit(_) => {
@@ -34,18 +37,21 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
                 ProbeRequirement::NotApplicable(_) => {}
             }
         }
-        assert_eq!((examined.guard_altered, examined.shared), (None, None));
+        assert_eq!((examined.guard_altered(), examined.shared()), (None, None));
         assert_eq!(
             examined.fence.as_ref().unwrap().owner(),
             (Epoch::new(7).unwrap(), "worker-a".to_owned())
         );
         assert_eq!(
-            (&examined.bypasses, &examined.unfinished),
-            (&vec![], &None),
+            (examined.bypasses(), examined.unfinished()),
+            (vec![], None),
             "only cluster administrators can bypass the guard"
         );
         let (findings, proven) = conclude(
-            &backend.examine(&ExamineRequest::default()).await.unwrap(),
+            &backend
+                .examine_now(&ExamineRequest::default())
+                .await
+                .unwrap(),
             None,
             Some(1),
             Timestamp::now(),
@@ -58,7 +64,7 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
             vec![]
         };
         assert_eq!(
-            findings.limits,
+            limit_names(&findings),
             [whole, vec![LimitName::CreateNotFenced]].concat(),
             "{claim}"
         );
@@ -98,7 +104,7 @@ async fn an_activation_is_monotone_and_repeatable() {
     let b = objects.uid("worker-b");
     let activate = async |epoch: u64, holder: &str, uid: &str| {
         backend
-            .activate(&owner(epoch, holder, Some(uid.to_owned())))
+            .activate_now(&owner(epoch, holder, Some(uid.to_owned())))
             .await
     };
     assert_eq!(activate(7, "worker-a", &a).await, Ok(Activation::Activated));
@@ -127,7 +133,7 @@ async fn an_activation_is_monotone_and_repeatable() {
     assert_eq!(
         objects
             .backend(exempting, GuardMode::Enforce)
-            .activate(&at_8)
+            .activate_now(&at_8)
             .await,
         Ok(Activation::Activated)
     );
@@ -140,7 +146,7 @@ async fn an_activation_is_monotone_and_repeatable() {
             .status,
         200
     );
-    assert_eq!(backend.activate(&at_8).await, Ok(Activation::Activated));
+    assert_eq!(backend.activate_now(&at_8).await, Ok(Activation::Activated));
     assert_eq!(
         objects
             .worker("worker-a")
@@ -154,7 +160,7 @@ async fn an_activation_is_monotone_and_repeatable() {
     assert_eq!(
         objects
             .backend(spec("PodIdentity"), GuardMode::Observe)
-            .activate(&at_8)
+            .activate_now(&at_8)
             .await,
         Ok(Activation::Activated)
     );
@@ -220,22 +226,25 @@ async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
     };
     // Cancel the activation as soon as some targets have the fence.
     let at_7 = owner(7, "worker-a", Some(a));
-    let activation = backend.activate(&at_7);
+    let activation = backend.activate_now(&at_7);
     let partly_stamped = async {
         while stamped(7) == 0 {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
     tokio::select! { _ = activation => {}, () = partly_stamped => {} }
-    let examined = backend.examine(&ExamineRequest::default()).await.unwrap();
+    let examined = backend
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
     assert!(
         stamped(7) == 150 || examined.fence.is_none(),
         "a partial fence is not reported"
     );
-    backend.activate(&at_7).await.unwrap();
+    backend.activate_now(&at_7).await.unwrap();
     assert_eq!(stamped(7), 150);
     assert_eq!(
-        backend.activate(&owner(8, "worker-b", Some(b))).await,
+        backend.activate_now(&owner(8, "worker-b", Some(b))).await,
         Ok(Activation::Activated)
     );
     assert_eq!(stamped(8), 150);
@@ -255,7 +264,7 @@ async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
     );
     assert_eq!(
         backend
-            .activate(&owner(9, "worker-a", Some(objects.uid("worker-a"))))
+            .activate_now(&owner(9, "worker-a", Some(objects.uid("worker-a"))))
             .await,
         Ok(Activation::Activated)
     );
@@ -270,7 +279,7 @@ async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
     );
     assert_eq!(
         backend
-            .examine(&ExamineRequest::default())
+            .examine_now(&ExamineRequest::default())
             .await
             .unwrap()
             .fence
@@ -336,18 +345,18 @@ mod extended {
                 GuardMode::Enforce,
             );
             let message = backend
-                .examine(&ExamineRequest::default())
+                .examine_now(&ExamineRequest::default())
                 .await
                 .map_or_else(
                     |error| error.to_string(),
-                    |examination| examination.unfinished.unwrap(),
+                    |examination| examination.unfinished().unwrap(),
                 );
             assert!(message.contains(expected), "{expected}: {message}");
         }
         objects.grant_to_operator("configmaps", &["get", "list"]);
         let backend = objects.backend(spec("PodIdentity"), GuardMode::Enforce);
         let message = backend
-            .activate(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
+            .activate_now(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
             .await
             .unwrap_err()
             .to_string();
@@ -360,7 +369,7 @@ mod extended {
         let at_1 = owner(1, "worker-a", Some(objects.uid("worker-a")));
         objects
             .backend(spec("PodIdentity"), GuardMode::Enforce)
-            .activate(&at_1)
+            .activate_now(&at_1)
             .await
             .unwrap();
         let spec: KubernetesBoundary = serde_json::from_value(spec("PodIdentity")).unwrap();
@@ -373,7 +382,7 @@ mod extended {
         );
         assert!(
             other
-                .activate(&at_1)
+                .activate_now(&at_1)
                 .await
                 .unwrap_err()
                 .to_string()
@@ -381,10 +390,10 @@ mod extended {
         );
         assert!(
             other
-                .examine(&ExamineRequest::default())
+                .examine_now(&ExamineRequest::default())
                 .await
                 .unwrap()
-                .shared
+                .shared()
                 .unwrap()
                 .contains("fenced by write boundary \"objects\"")
         );

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use fencedlock::boundary::{Change, ExamineError};
+use fencedlock_store::{Change, ExamineError};
 
 use super::*;
 
@@ -119,7 +119,7 @@ async fn a_missing_crd_voids_the_proof_but_delays_no_grant() {
     assert!(
         objects
             .backend(spec, GuardMode::Enforce)
-            .activate(&next)
+            .activate_now(&next)
             .await
             .is_err()
     );
@@ -213,19 +213,19 @@ async fn an_owner_object_in_mode_observe_is_not_protected() {
             parent.unwrap(),
             mode,
         )
-        .activate(&first)
+        .activate_now(&first)
         .await
         .unwrap();
         let examined = objects
             .backend(spec("PodIdentity"), GuardMode::Enforce)
-            .examine(&ExamineRequest::default())
+            .examine_now(&ExamineRequest::default())
             .await
             .unwrap();
         assert_eq!(
             examined
-                .bypasses
+                .bypasses()
                 .iter()
-                .any(|bypass| bypass.text.contains("delete configmaps \"parent\"")),
+                .any(|bypass| bypass.message.contains("delete configmaps \"parent\"")),
             is_bypass,
             "{examined:?}"
         );
@@ -243,18 +243,16 @@ async fn a_check_that_cannot_run_is_no_pass() {
         ..ExamineRequest::default()
     };
     backend()
-        .activate(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
+        .activate_now(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
         .await
         .unwrap();
     let complete = backend().report(&request).await.unwrap();
-    let (findings, proof) = conclude(&complete.examination, None, Some(1), Timestamp::now());
+    let (findings, proof) = conclude(&complete, None, Some(1), Timestamp::now());
     assert!(proof.is_some() && !complete.voids_proof, "{complete:?}");
     let failing = async |cause: &str| {
         let report = backend().report(&request).await.unwrap();
         report
-            .examination
-            .unfinished
-            .as_ref()
+            .unfinished()
             .is_some_and(|reason| reason.contains(cause))
             .then_some(report)
     };
@@ -281,16 +279,10 @@ async fn a_check_that_cannot_run_is_no_pass() {
     objects.set_verbs("role/fencedlock-canary", "fencedlock", json!(["get"]));
     let unprobed = eventually("the canary to fail", async || failing("the canary").await).await;
     assert!(unprobed.voids_proof);
-    let limits = conclude(
-        &unprobed.examination,
-        proof.as_ref(),
-        Some(1),
-        Timestamp::now(),
-    )
-    .0
-    .limits;
+    let (remaining, _) = conclude(&unprobed, proof.as_ref(), Some(1), Timestamp::now());
     assert_eq!(
-        limits, findings.limits,
+        limit_names(&remaining),
+        limit_names(&findings),
         "a failed canary must not remove CreateNotFenced"
     );
 
@@ -300,7 +292,7 @@ async fn a_check_that_cannot_run_is_no_pass() {
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
     let watch = tokio::spawn(
         followed
-            .follow(Arc::new(move |change| sender.send(change).unwrap()))
+            .follow_changes(Arc::new(move |change| sender.send(change).unwrap()))
             .unwrap(),
     );
     assert_eq!(
@@ -317,7 +309,7 @@ async fn a_check_that_cannot_run_is_no_pass() {
     watch.abort();
     assert_eq!(
         followed
-            .activate(&owner(2, "worker-b", Some(objects.uid("worker-b"))))
+            .activate_now(&owner(2, "worker-b", Some(objects.uid("worker-b"))))
             .await,
         Ok(Activation::Activated)
     );

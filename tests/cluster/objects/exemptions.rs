@@ -189,18 +189,23 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
         bind_cert_manager_role(kind, name);
         let examined = objects
             .backend(spec(claim), GuardMode::Enforce)
-            .examine(&request)
+            .examine_now(&request)
             .await
             .unwrap();
-        let finding = examined.bypasses.first();
+        let bypasses = examined.bypasses();
+        let finding = bypasses.first();
         assert_eq!(
-            (finding.map(|bypass| bypass.by_writer), examined.unfinished),
+            (
+                finding.map(|bypass| bypass.is_writer_bypass()),
+                examined.unfinished()
+            ),
             (expected, None),
             "{claim} {name}"
         );
         assert!(
-            finding
-                .is_none_or(|bypass| bypass.text.contains("does not apply to a possible worker")),
+            finding.is_none_or(|bypass| bypass
+                .message
+                .contains("does not apply to a possible worker")),
             "{finding:?}"
         );
     }

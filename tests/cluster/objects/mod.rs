@@ -17,28 +17,28 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
+use fencedlock_core::{
     api::{
         BoundaryVerdict, FencedLockStatus, GuardMode, KubernetesBoundary, LimitName, Verdict,
         WriteBoundary, WriteBoundaryStatus,
         conditions::{boundary as on_boundary, lock as on},
     },
-    boundary::{
-        Activation, Backend, BuiltInBackends, ExamineRequest, Fence, Owner,
-        kubernetes::{ApiServers, Kubernetes},
-        proof::{
-            Examination, Outcome, Probe, ProbeFailure, ProbeRequirement, conclude, requirement,
-        },
-    },
     epoch::{Epoch, Holder},
-    operator::{Scope, Settings},
 };
+use fencedlock_kubernetes::objects::{ApiServers, Kubernetes};
 use fencedlock_lab::{
     Lab, RunningOperator, condition_of,
     lease::acquired_at,
     plane::ControlPlane,
     requests::{JSON, Requester},
 };
+use fencedlock_operator::{Scope, Settings};
+use fencedlock_registry::BuiltInBackends;
+use fencedlock_store::{
+    Activation, Backend, Examination, ExamineRequest, Fence, Owner,
+    proof::{Outcome, Probe, ProbeFailure, ProbeRequirement, conclude, requirement},
+};
+use fencedlock_test_servers::{BackendExt, FindingsExt};
 use fencedlock_testkit::{
     TIMEOUT, eventually,
     proxy::Proxy,
@@ -456,6 +456,10 @@ fn limits_without_mutating_policy() -> Vec<LimitName> {
     } else {
         vec![LimitName::WholeObjectWritersRefused]
     }
+}
+
+fn limit_names(found: &impl FindingsExt) -> Vec<LimitName> {
+    found.findings().limits().map(|(name, _)| name).collect()
 }
 
 /// End to end: the API server refuses an unmodified writer that lost the lock, and admits its successor.

@@ -70,7 +70,9 @@ async fn named_target_is_fenced_before_it_exists() {
     let backend = objects.backend(named.clone(), GuardMode::Enforce);
     let [uid_a, uid_b] = ["worker-a", "worker-b"].map(|pod| objects.uid(pod));
     assert_eq!(
-        backend.activate(&owner(7, "worker-a", Some(uid_a))).await,
+        backend
+            .activate_now(&owner(7, "worker-a", Some(uid_a)))
+            .await,
         Ok(Activation::Activated)
     );
     let a = objects.worker("worker-a").await;
@@ -171,7 +173,7 @@ async fn named_target_is_fenced_before_it_exists() {
     // Activate the next owner.
     assert_eq!(
         backend
-            .activate(&owner(8, "worker-b", Some(uid_b.clone())))
+            .activate_now(&owner(8, "worker-b", Some(uid_b.clone())))
             .await,
         Ok(Activation::Activated)
     );
@@ -191,19 +193,19 @@ async fn named_target_is_fenced_before_it_exists() {
     );
     assert_eq!(
         backend
-            .activate(&owner(8, "worker-b", Some(uid_b.clone())))
+            .activate_now(&owner(8, "worker-b", Some(uid_b.clone())))
             .await,
         Ok(Activation::Unchanged)
     );
     assert!(matches!(
         backend
-            .activate(&owner(7, "worker-a", Some(uid_b.clone())))
+            .activate_now(&owner(7, "worker-a", Some(uid_b.clone())))
             .await,
         Ok(Activation::Superseded(_))
     ));
 
     let examined = backend
-        .examine(&ExamineRequest {
+        .examine_now(&ExamineRequest {
             is_activated: true,
             ..ExamineRequest::default()
         })
@@ -217,17 +219,17 @@ async fn named_target_is_fenced_before_it_exists() {
             .of(Probe::RecreatedRefused),
         Some(&Outcome::Passed),
         "{:?}",
-        examined.unfinished
+        examined.unfinished()
     );
     let (findings, proven) = conclude(&examined, None, Some(1), Timestamp::now());
     assert!(
-        proven.is_some() && findings.limits == limits_without_mutating_policy(),
+        proven.is_some() && limit_names(&findings) == limits_without_mutating_policy(),
         "nothing is left to accept: {findings:?}"
     );
     // Without a holder, the last owner is refused too, for both existing and missing objects.
     assert_eq!(
         backend
-            .activate(&Owner::nobody(Epoch::new(9).unwrap()))
+            .activate_now(&Owner::nobody(Epoch::new(9).unwrap()))
             .await,
         Ok(Activation::Activated)
     );
@@ -243,7 +245,7 @@ async fn named_target_is_fenced_before_it_exists() {
         owner: Some(Owner::nobody(Epoch::new(9).unwrap())),
         ..ExamineRequest::default()
     };
-    let examined = backend.examine(&ownerless).await.unwrap();
+    let examined = backend.examine_now(&ownerless).await.unwrap();
     assert_eq!(
         examined
             .answers
@@ -252,7 +254,7 @@ async fn named_target_is_fenced_before_it_exists() {
             .of(Probe::RecreatedRefused),
         Some(&Outcome::Passed),
         "{:?}",
-        examined.unfinished
+        examined.unfinished()
     );
     assert_eq!(
         examined.fence,
@@ -275,7 +277,7 @@ async fn named_target_is_fenced_before_it_exists() {
     let blocked = objects
         .backend(named.clone(), GuardMode::Enforce)
         .with_servers(servers)
-        .activate(&owner(10, "worker-b", Some(uid_b.clone())))
+        .activate_now(&owner(10, "worker-b", Some(uid_b.clone())))
         .await;
     assert!(
         matches!(&blocked, Err(error) if error.to_string().contains("API server unenforcing does not check")),
@@ -290,11 +292,12 @@ async fn named_target_is_fenced_before_it_exists() {
             {"resource": "configmaps", "selector": "app=web"},
         ],
     });
-    let limits =
-        |examined: &Examination| conclude(examined, None, Some(1), Timestamp::now()).0.limits;
+    let limits = |examined: &Examination| {
+        limit_names(&conclude(examined, None, Some(1), Timestamp::now()).0)
+    };
     let mixed = objects
         .backend(mixed, GuardMode::Enforce)
-        .examine(&ExamineRequest::default())
+        .examine_now(&ExamineRequest::default())
         .await
         .unwrap();
     assert_eq!(
@@ -309,7 +312,10 @@ async fn named_target_is_fenced_before_it_exists() {
         &["label", "namespace", &namespace, "fencedlock.dev/named-"],
         "",
     );
-    let opted_out = backend.examine(&ExamineRequest::default()).await.unwrap();
+    let opted_out = backend
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
     assert_eq!(
         limits(&opted_out),
         [
@@ -385,16 +391,16 @@ async fn target_named_by_two_boundaries_belongs_to_the_first() {
             .await
             .status
     };
-    assert!(first.activate(&at_7).await.is_ok());
+    assert!(first.activate_now(&at_7).await.is_ok());
     let expected = "configmaps/both is already a target of write boundary \"a-first\", \
         and an object belongs to one lock";
-    let refused = second.activate(&at_3).await.unwrap_err().to_string();
+    let refused = second.activate_now(&at_3).await.unwrap_err().to_string();
     assert!(refused.contains(expected), "{refused}");
     let shared = second
-        .examine(&ExamineRequest::default())
+        .examine_now(&ExamineRequest::default())
         .await
         .unwrap()
-        .shared
+        .shared()
         .unwrap();
     assert!(shared.starts_with(expected), "{shared}");
     assert_eq!(
@@ -433,18 +439,18 @@ async fn target_named_by_two_boundaries_belongs_to_the_first() {
         .unwrap();
     assert!(
         second
-            .examine(&ExamineRequest::default())
+            .examine_now(&ExamineRequest::default())
             .await
             .unwrap()
-            .shared
+            .shared()
             .is_some()
     );
     assert!(
         first
-            .examine(&ExamineRequest::default())
+            .examine_now(&ExamineRequest::default())
             .await
             .unwrap()
-            .shared
+            .shared()
             .is_none()
     );
     let stored = maps.get("fencedlock-fences").await.unwrap().data.unwrap();
@@ -462,7 +468,10 @@ async fn target_named_by_two_boundaries_belongs_to_the_first() {
         .delete("a-first", &kube::api::DeleteParams::default())
         .await
         .unwrap();
-    let orphaned = second.examine(&ExamineRequest::default()).await.unwrap();
+    let orphaned = second
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
     let [other] = orphaned.others.as_slice() else {
         panic!("{:?}", orphaned.others)
     };
@@ -475,13 +484,13 @@ async fn target_named_by_two_boundaries_belongs_to_the_first() {
     );
     assert_eq!(
         (
-            orphaned.shared,
+            orphaned.shared(),
             creates(&b, "both").await,
             creates(&b, "own").await
         ),
         (None, 403, 403)
     );
-    assert!(second.activate(&at_3).await.is_ok());
+    assert!(second.activate_now(&at_3).await.is_ok());
     assert_eq!(
         (
             creates(&a, "both").await,
@@ -502,7 +511,10 @@ async fn target_named_by_two_boundaries_belongs_to_the_first() {
         by_label,
         GuardMode::Enforce,
     );
-    second.examine(&ExamineRequest::default()).await.unwrap();
+    second
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
     let stored = maps.get("fencedlock-fences").await.unwrap().data.unwrap();
     assert!(
         stored.contains_key("a-first") && !stored.contains_key("b-second"),
@@ -579,7 +591,7 @@ mod extended {
             json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["never"]}]}),
             GuardMode::Enforce,
         );
-        let examined = named.examine(&ExamineRequest::default()).await.unwrap();
+        let examined = named.examine_now(&ExamineRequest::default()).await.unwrap();
         assert_eq!(
             examined.fence,
             Some(Fence {
@@ -588,10 +600,14 @@ mod extended {
             })
         );
         assert_eq!(
-            examined.answers.unwrap().of(Probe::RecreatedRefused),
+            examined
+                .answers
+                .as_ref()
+                .unwrap()
+                .of(Probe::RecreatedRefused),
             Some(&Outcome::Passed),
             "{:?}",
-            examined.unfinished
+            examined.unfinished()
         );
         assert_eq!(
             objects

@@ -2,10 +2,10 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
-use fencedlock::boundary::{
-    Activation, Backends, ExamineRequest, Handover, kubernetes::ApiServers,
-};
+use fencedlock_kubernetes::objects::ApiServers;
 use fencedlock_lab::service_account::{BOUNDARY, Fixture, activate, is_refused};
+use fencedlock_store::{Activation, Backends, ExamineRequest, Handover};
+use fencedlock_test_servers::BackendExt;
 use fencedlock_testkit::eventually;
 use serde_json::json;
 use tokio::{
@@ -116,15 +116,15 @@ async fn a_starting_lagging_or_stopped_server_never_admits_a_second_writer_unnot
     let backend = fixture
         .backends(Duration::ZERO)
         .with_servers(ApiServers::These(servers))
-        .backend(&boundary)
+        .reader(&boundary.into())
         .unwrap();
     let owner_at_second = owner.at(plane, second.port).await;
     fixture.until_admitted(&owner_at_second).await;
     paused.send_replace(true);
     let next = fixture.pod("next").await;
-    let result = backend.activate(&next.owner(3)).await;
+    let result = backend.activate(&next.owner(3), true).await;
     assert!(
-        matches!(&result, Ok(Activation::Blocked(cause)) if cause.contains("second")),
+        matches!(&result, Ok(Handover::Finished(Activation::Blocked(cause))) if cause.contains("second")),
         "{result:?}"
     );
     assert!(!fixture.write(&next).await);
@@ -134,7 +134,7 @@ async fn a_starting_lagging_or_stopped_server_never_admits_a_second_writer_unnot
     paused.send_replace(false);
     let request = ExamineRequest::default();
     eventually("the fence to settle", async || {
-        backend.examine(&request).await.unwrap().answers
+        backend.examine_now(&request).await.unwrap().answers
     })
     .await;
 
@@ -143,7 +143,7 @@ async fn a_starting_lagging_or_stopped_server_never_admits_a_second_writer_unnot
     let last = fixture.pod("last").await;
     eventually(
         "the request to withdraw the contract",
-        async || match backend.hand_over(&last.owner(4), false).await {
+        async || match backend.activate(&last.owner(4), false).await {
             Ok(Handover::WithdrawContract(cause)) if cause.contains("second") => Ok(()),
             other => Err(other),
         },

@@ -2,7 +2,7 @@
 
 use std::{process::Output, time::Duration};
 
-use fencedlock::api::WriteBoundary;
+use fencedlock_core::api::WriteBoundary;
 use fencedlock_lab::{
     RunningOperator,
     lease::{LeaseClient, acquired_at},

@@ -2,17 +2,13 @@
 
 use std::time::Duration;
 
-use fencedlock::{
-    api::LimitName,
-    boundary::{
-        ExamineRequest,
-        proof::{Examination, conclude},
-    },
-};
+use fencedlock_core::api::LimitName;
 use fencedlock_lab::{
     requests::JSON,
     service_account::{ACCOUNT, Fixture, activate, is_refused},
 };
+use fencedlock_store::{Examination, ExamineRequest, proof::conclude};
+use fencedlock_test_servers::{BackendExt, FindingsExt};
 use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
@@ -38,12 +34,12 @@ async fn examine(fixture: &Fixture) -> (Examination, bool) {
     let backend = fixture.backend(Duration::ZERO).await;
     eventually("a conclusive examination", async || {
         let examination = backend
-            .examine(&ExamineRequest::default())
+            .examine_now(&ExamineRequest::default())
             .await
             .map_err(|error| error.to_string())?;
         let (evidence, proof) = conclude(&examination, None, Some(1), Timestamp::now());
         evidence
-            .inconclusive
+            .inconclusive()
             .map_or_else(|| Ok((examination, proof.is_some())), Err)
     })
     .await
@@ -67,7 +63,7 @@ async fn the_permission_to_delete_the_fence_changes_no_verdict() {
     .await;
     let (examination, is_proven) = examine(&fixture).await;
     assert!(
-        is_proven && examination.limits.is_empty(),
+        is_proven && examination.limits().is_empty(),
         "{examination:#?}"
     );
 
@@ -75,7 +71,7 @@ async fn the_permission_to_delete_the_fence_changes_no_verdict() {
     grant(&fixture, "deployer", rule);
     let (examination, is_proven) = examine(&fixture).await;
     assert!(
-        is_proven && examination.bypasses.is_empty(),
+        is_proven && examination.bypasses().is_empty(),
         "{examination:#?}"
     );
 
@@ -107,11 +103,11 @@ async fn a_second_binding_that_extends_the_fence_is_a_violation() {
     grant(&fixture, &fixture.role_name(), rule);
     fixture.until_admitted(&former).await;
     let (examination, is_proven) = examine(&fixture).await;
-    let [bypass] = &examination.bypasses[..] else {
+    let [bypass] = &examination.bypasses()[..] else {
         panic!("{examination:#?}")
     };
     assert!(
-        !is_proven && bypass.by_writer && bypass.text.contains("RoleBinding \"extra-"),
+        !is_proven && bypass.is_writer_bypass() && bypass.message.contains("RoleBinding \"extra-"),
         "{bypass:?}"
     );
 }
@@ -127,7 +123,11 @@ async fn a_token_for_another_account_outlives_the_grant_and_is_a_limit() {
         json!({"apiGroups": [""], "resources": ["serviceaccounts/token"], "verbs": ["create"]}),
     );
     let (examination, is_proven) = examine(&fixture).await;
-    let limits: Vec<_> = examination.limits.iter().map(|limit| limit.name).collect();
+    let limits: Vec<_> = examination
+        .findings
+        .limits()
+        .map(|(name, _)| name)
+        .collect();
     assert!(
         is_proven && limits == [LimitName::OtherIdentitiesNotFenced],
         "{examination:#?}"

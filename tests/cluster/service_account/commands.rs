@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use fencedlock::api::{OwnerGrant, Verdict};
+use fencedlock_core::api::{OwnerGrant, Verdict};
 use fencedlock_lab::{
     RunningOperator,
     lease::acquired_at,

@@ -2,14 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock::{
-    boundary::{Activation, Backend, Backends, BuiltInBackends, ExamineRequest, Handover, Owner},
-    epoch::Epoch,
-};
+use fencedlock_core::{api::WriteBoundary, epoch::Epoch};
 use fencedlock_lab::{
     requests::JSON,
     service_account::{BOUNDARY, ENDLESS, Fixture, LOCK, activate, is_refused, until_draining},
 };
+use fencedlock_registry::BuiltInBackends;
+use fencedlock_store::{Activation, Backend, Backends, ExamineRequest, Handover, Owner};
+use fencedlock_test_servers::BackendExt;
 use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Client, api::Patch, client::Body};
@@ -95,7 +95,11 @@ async fn monitored_backend(fixture: &Fixture) -> Arc<dyn Backend> {
         .await;
     let backend = fixture.backend(ENDLESS).await;
     fixture
-        .watching_lease(async { drop(tokio::spawn(backend.follow(Arc::new(|_| ())).unwrap())) })
+        .watching_lease(async {
+            drop(tokio::spawn(
+                backend.follow_changes(Arc::new(|_| ())).unwrap(),
+            ))
+        })
         .await;
     backend
 }
@@ -126,7 +130,7 @@ async fn the_drain_ends_early_only_when_the_undrained_owner_has_shut_down_with_a
         4
     );
     let reported = backend
-        .examine(&ExamineRequest::default())
+        .examine_now(&ExamineRequest::default())
         .await
         .unwrap()
         .fence
@@ -177,7 +181,7 @@ async fn a_full_drain_also_waits_for_an_owner_that_has_shut_down() {
         .lease(LOCK)
         .put(Some("owner"), Some(0), None)
         .await;
-    tokio::spawn(backend.follow(Arc::new(|_| ())).unwrap());
+    tokio::spawn(backend.follow_changes(Arc::new(|_| ())).unwrap());
     fixture
         .delete_and_exit(&owner, fixture.renew_before_exit().await)
         .await;
@@ -214,7 +218,7 @@ async fn a_stalled_operator_cannot_lower_the_fence() {
     let (former, owner) = fixture.after_takeover(json!({})).await;
     let stalled = fixture.backend(Duration::ZERO).await;
     for epoch in [1, 2] {
-        let result = stalled.activate(&former.owner(epoch)).await;
+        let result = stalled.activate_now(&former.owner(epoch)).await;
         assert!(
             matches!(result, Ok(Activation::Superseded(_))),
             "{result:?}"
@@ -237,7 +241,7 @@ async fn a_stalled_operator_cannot_lower_the_fence() {
         .unwrap();
     assert!(
         stalled
-            .activate(&former.owner(1))
+            .activate_now(&former.owner(1))
             .await
             .unwrap_err()
             .to_string()
@@ -277,7 +281,7 @@ async fn a_released_fence_keeps_its_epoch_and_stays_open() {
     fixture.until_admitted(&former).await;
     assert!(
         stalled
-            .activate(&owner.owner(3))
+            .activate_now(&owner.owner(3))
             .await
             .unwrap_err()
             .to_string()
@@ -327,13 +331,13 @@ async fn mode_observe_opens_a_fence_without_an_owner() {
     fixture
         .backend(ENDLESS)
         .await
-        .examine(&ExamineRequest::default())
+        .examine_now(&ExamineRequest::default())
         .await
         .unwrap();
     fixture.until_admitted(&revoked).await;
     assert!(
         stalled
-            .activate(&revoked.owner(4))
+            .activate_now(&revoked.owner(4))
             .await
             .unwrap_err()
             .to_string()
@@ -352,7 +356,10 @@ async fn former_owners_are_refused_until_they_restart() {
     let next = fixture.pod("next").await;
     let backend = fixture.backend(ENDLESS).await;
     until_draining(&*backend, &next.owner(3)).await;
-    backend.examine(&ExamineRequest::default()).await.unwrap();
+    backend
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
     assert!(
         fixture.write(&next).await,
         "a new pod does not wait for the drain"
@@ -362,7 +369,10 @@ async fn former_owners_are_refused_until_they_restart() {
     // The API server truncates the time to whole seconds.
     let restarted = json!({"running": {"startedAt": Timestamp::now() + Duration::from_secs(1)}});
     fixture.report_status(&former, "Running", restarted).await;
-    backend.examine(&ExamineRequest::default()).await.unwrap();
+    backend
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
     fixture.until_admitted(&former).await;
     assert!(!fixture.write(&owner).await);
 }
@@ -371,11 +381,11 @@ async fn former_owners_are_refused_until_they_restart() {
 async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
     let fixture = Fixture::new().await;
     let boundary = fixture.declare("Enforce", json!({})).await;
-    let reason = async |boundary, owner: &Owner| match fixture
+    let reason = async |boundary: &WriteBoundary, owner: &Owner| match fixture
         .backends(ENDLESS)
-        .backend(boundary)
+        .reader(&boundary.clone().into())
         .unwrap()
-        .hand_over(owner, true)
+        .activate(owner, true)
         .await
     {
         Ok(Handover::HeldBack(reason, _)) => reason,

@@ -2,16 +2,15 @@
 
 use std::{fmt::Debug, sync::Arc, time::Duration};
 
-use fencedlock::{
-    api::{Contract, FencedLock, LimitName, OwnerGrant, Verdict, WriteBoundary},
-    boundary::kubernetes::ApiServers,
-    operator::{Scope, Settings},
-};
+use fencedlock_core::api::{Contract, FencedLock, LimitName, OwnerGrant, Verdict, WriteBoundary};
+use fencedlock_kubernetes::objects::ApiServers;
 use fencedlock_lab::{
     Lab, RunningOperator, condition, is_active,
     lease::acquired_at,
     service_account::{ACCOUNT, BOUNDARY, ENDLESS, Fixture, LOCK, Replica},
 };
+use fencedlock_operator::{Scope, Settings};
+use fencedlock_test_servers::BackendExt;
 use fencedlock_testkit::{eventually, proxy::Proxy};
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::{api::events::v1::Event, jiff::Timestamp};
@@ -220,7 +219,7 @@ async fn a_missing_role_is_reported_at_every_poll() {
     let backend = fixture.backend(Duration::ZERO).await;
     let monitor = tokio::spawn(
         backend
-            .follow(Arc::new(move |change| sender.send(change).unwrap()))
+            .follow_changes(Arc::new(move |change| sender.send(change).unwrap()))
             .unwrap(),
     );
     eventually("repeated reports", async || changes.len() >= 3).await;

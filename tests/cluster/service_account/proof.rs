@@ -2,18 +2,22 @@
 
 use std::time::Duration;
 
-use fencedlock::boundary::{
+use fencedlock_lab::service_account::{ENDLESS, Fixture, activate};
+use fencedlock_store::{
     Backend, ExamineRequest, Handover,
     proof::{Outcome, Probe, ProbeFailure, conclude},
 };
-use fencedlock_lab::service_account::{ENDLESS, Fixture, activate};
+use fencedlock_test_servers::{BackendExt, FindingsExt};
 use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 
 async fn until_proven(backend: &dyn Backend) {
     eventually("a proof", async || {
-        let examination = backend.examine(&ExamineRequest::default()).await.unwrap();
+        let examination = backend
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap();
         conclude(&examination, None, Some(1), Timestamp::now())
             .1
             .ok_or(examination)
@@ -27,10 +31,10 @@ async fn alteration(backend: &dyn Backend) -> String {
         ..ExamineRequest::default()
     };
     backend
-        .examine(&request)
+        .examine_now(&request)
         .await
         .unwrap()
-        .guard_altered
+        .guard_altered()
         .unwrap()
 }
 
@@ -39,7 +43,7 @@ async fn assert_proof_needs_a_drain(fixture: &Fixture) {
     let backend = fixture.backend(ENDLESS).await;
     eventually("the proof to wait", async || {
         let report = backend.report(&ExamineRequest::default()).await.unwrap();
-        if report.voids_proof && report.unproven_reason == Some("Draining") {
+        if report.voids_proof && report.unproven_reason() == Some("Draining") {
             Ok(())
         } else {
             Err(report)
@@ -84,7 +88,7 @@ async fn an_altered_guard_is_reported_and_drains_again_after_its_repair() {
     fixture.until_admitted(&former).await;
     assert!(alteration(&*backend).await.contains("was changed"));
     assert!(matches!(
-        backend.hand_over(&owner.owner(2), false).await,
+        backend.activate(&owner.owner(2), false).await,
         Ok(Handover::WithdrawContract(_))
     ));
     assert_proof_needs_a_drain(&fixture).await;
@@ -130,7 +134,7 @@ async fn a_probe_detects_another_role_that_admits_every_pod() {
     let examination = fixture
         .backend(Duration::ZERO)
         .await
-        .examine(&ExamineRequest::default())
+        .examine_now(&ExamineRequest::default())
         .await
         .unwrap();
     let outcome = examination

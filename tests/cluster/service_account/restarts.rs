@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock::api::{FencedLockStatus, OwnerGrant};
+use fencedlock_core::api::{FencedLockStatus, OwnerGrant};
 use fencedlock_lab::{
     RunningOperator,
     service_account::{ENDLESS, Fixture, LOCK, Replica, is_refused},

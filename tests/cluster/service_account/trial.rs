@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::api::conditions::find;
+use fencedlock_core::api::conditions::find;
 use fencedlock_lab::{
     lease::acquired_at,
     requests::{JSON, Requester},

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock::api::Verdict;
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{
     lease::acquired_at,
     service_account::{Fixture, LOCK, Replica},

@@ -3,9 +3,9 @@
 
 use std::{collections::BTreeMap, fs, pin::Pin, time::Duration};
 
-use fencedlock::{
+use fencedlock_core::{
     api::{FencedLock, WriteBoundary},
-    epoch::grant::GrantState,
+    epoch::recorded::GrantState,
 };
 use futures::{Stream, StreamExt, stream};
 use k8s_openapi::{

@@ -1,7 +1,6 @@
 //! The conditions of a lock and of a boundary, with their messages. Start with [`lock()`] and [`boundary()`].
 
 pub mod boundary;
-mod compat;
 mod epoch_active;
 mod facts;
 pub mod health;
@@ -13,7 +12,6 @@ pub mod owner;
 mod taken;
 
 pub use boundary::boundary;
-pub use compat::keep_failure;
 pub use facts::{ActivationState, BoundaryFacts, LockFacts, OwnerFacts};
 pub use lock::{STALL_AFTER, lock, malformed_lock};
 pub use owner::{Ownership, holder_column, ownership};
