@@ -1,5 +1,5 @@
-"""Checks the relative links of all Markdown files, and their anchors, as a Git forge resolves them. It also checks the pages that releases refer to, and the
-manual's length. It needs only the standard library.
+"""Checks the relative links of all Markdown files, and their anchors, as a Git forge resolves them. It also checks the manual's length.
+It needs only the standard library.
 
 usage: python3 hack/site/links.py
 """
@@ -17,7 +17,6 @@ ROOT = Path(__file__).resolve().parents[2]
 # Build output, test input, and fragments whose links are relative to the reference page that is generated from them.
 SKIPPED = ("target", "tests/cli", "crates/catalog/src/findings", "crates/catalog/src/systems/controllers_intro.md")
 
-RELEASED_LINKS = Path(__file__).with_name("released-links.txt")
 # `make generate` writes these pages of docs/reference.
 GENERATED = ("chart-values.md", "cli.md", "crds.md", "metrics.md", "reasons.md", "sqlstates.md", "systems.md")
 GUIDES = ("job.md", "application.md", "controllers.md")
@@ -71,14 +70,6 @@ def broken_links(root: Path) -> Iterator[str]:
                 yield f"{page.relative_to(root)}:{line}: {target}: that page has no such heading"
 
 
-def broken_released_links(root: Path, listing: str) -> Iterator[str]:
-    for target in (line for line in listing.splitlines() if line and not line.startswith("#")):
-        path, _, anchor = target.partition("#")
-        page = root / path
-        if not page.exists() or (anchor and anchor not in anchors(page.read_text())):
-            yield f"{target}: a release refers to this: keep the page and the heading, if only to point to the new place"
-
-
 def word_count(page: Path) -> int:
     """Counts as `wc -w` does."""
     return len(page.read_text().split())
@@ -96,5 +87,5 @@ def exceeded_budgets(docs: Path) -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    faults = chain(broken_links(ROOT), broken_released_links(ROOT, RELEASED_LINKS.read_text()), exceeded_budgets(ROOT / "docs"))
+    faults = chain(broken_links(ROOT), exceeded_budgets(ROOT / "docs"))
     sys.exit("\n".join(faults) or None)

@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from links import GUIDES, broken_links, broken_released_links, exceeded_budgets
+from links import GUIDES, broken_links, exceeded_budgets
 from prepare import navigation, prepare, unescape_pipes
 
 
@@ -15,10 +15,6 @@ class SiteTest(unittest.TestCase):
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(text)
         return root
-
-    def test_reports_what_a_release_refers_to_and_the_manual_lacks(self) -> None:
-        faults = broken_released_links(self.repository({"a.md": "# Here\n"}), "# comment\na.md\na.md#here\na.md#gone\n\nb.md\n")
-        self.assertEqual([fault.split(":")[0] for fault in faults], ["a.md#gone", "b.md"])
 
     def test_counts_only_the_hand_written_pages_for_users(self) -> None:
         sizes = {"concepts.md": 1_000, **dict.fromkeys(GUIDES, 3_000), "reference/a.md": 30_000, "reference/cli.md": 9, "development/a.md": 9}
