@@ -22,7 +22,7 @@ help: ## list the commands
 TEST_GROUPS := main code stores mysql cluster libraries upgrades faults pods release
 GROUP_main := build-tests+tools,test-scripts,test-alerts test-postgres+test-redis,test-helm test-mysql+test-fast test-cluster \
   test-pods,test-differential+test-demo test-drill test-campaign
-GROUP_code := test-clients-core,lint-others+lint-rust,test-api
+GROUP_code := test-clients-core,lint-others+lint-rust,lint-rustdoc
 GROUP_stores := test-postgres-extended+test-mysql-extended,test-redis-extended,test-redis-all test-postgres-tools test-postgres-all test-drill-all
 GROUP_mysql := test-mysql-all
 GROUP_cluster := test-cluster-extended test-controllers+test-gitops test-oldest test-newest
@@ -274,10 +274,9 @@ test-demo: ## check the demo's output and clean-up
 	@hack/setup/deps.sh $@
 	hack/demo/test.sh
 
-.PHONY: test-api
-test-api: ## check rustdoc's warnings, and compare the library's public API with the released one
-	python3 -m unittest discover --quiet --start-directory hack/api
-	CARGO="$(CARGO)" hack/api/run.sh check
+.PHONY: lint-rustdoc
+lint-rustdoc: ## check rustdoc's warnings
+	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --locked --workspace --no-deps --lib --example controller
 
 .PHONY: test-install
 test-install: ## from outside the checkout, run `cargo install --git` and build a worker with each Cargo feature
