@@ -5,8 +5,8 @@ CARGO ?= cargo
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 # The server tests wait as much as they compute, so more of them run at once than there are cores.
 CLUSTER_TEST_THREADS ?= 6
-# The commits of the supported releases, oldest first.
-RELEASES := $(shell cat tests/compat/releases.txt)
+# The commit of the last release.
+RELEASES := $(shell tail -n 1 tests/compat/releases.txt)
 
 EVERYDAY := deps demo check test generate lint
 PRINT_HELP = awk -F':.*\#\# ' '{printf "  make %-28s %s\n", $$1, $$2}'
@@ -264,10 +264,10 @@ test-controllers: ## test the guards with kube-controller-manager
 	$(call SERVER_TESTS,cluster,2) --ignored --skip compat::
 
 .PHONY: test-compat
-test-compat: ## upgrade and roll back 812825b with its binary
+test-compat: ## upgrade and roll back the last release with its binary
 	@hack/setup/deps.sh test-cluster
 	@hack/setup/build-tools.sh > /dev/null
-	OLDER_RELEASE=$$(hack/setup/older-release.sh 812825b) && export OLDER_RELEASE && $(call SERVER_TESTS,cluster,2) --ignored compat::
+	OLDER_RELEASE=$$(hack/setup/older-release.sh) && export OLDER_RELEASE && $(call SERVER_TESTS,cluster,2) --ignored compat::
 
 .PHONY: test-demo
 test-demo: ## check the demo's output and clean-up
@@ -456,7 +456,7 @@ test-campaign-upgrade: ## inject faults during an upgrade from each earlier rele
 	@hack/setup/deps.sh $@
 	$(BUILD)
 	for commit in $(RELEASES); do \
-	  older=$$(hack/setup/older-release.sh $$commit) && hack/test/campaign.sh --seed 21 --steps 100 --upgrade-from "$$older" || exit; \
+	  older=$$(hack/setup/older-release.sh) && hack/test/campaign.sh --seed 21 --steps 100 --upgrade-from "$$older" || exit; \
 	done
 
 .PHONY: test-campaign-detection

@@ -9,6 +9,9 @@ has() {
   for name in "$@"; do type -P "$name" > /dev/null || return; done
 }
 
+# Prints the commit of the last release.
+last_release() { tail -n 1 "$repository/tests/compat/releases.txt"; }
+
 # Ends the script unless this clone has a release's commit.
 require_commit() {
   git cat-file -e "$1^{commit}" 2> /dev/null && return

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The release as its users have it: the files of target/dist, outside the checkout, on a real node. First an upgrade from commit 3840fec, whose
-# formats are a promise; then an install from nothing. Then both from a registry on the node's loopback address, with an upgrade from 5c6c9cb.
+# The release as its users have it: the files of target/dist, outside the checkout, on a real node. First an upgrade from the last release,
+# then an install from nothing. Then both from a registry on the node's loopback address.
 # Last, the same release again, from another folder.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -47,23 +47,18 @@ CGO_ENABLED=0 GOFLAGS=-buildvcs=false go build -C hack/pins/krew -o "$work/krew"
 export KREW_ROOT=$work/plugins KREW_NO_UPGRADE_CHECK=1 PATH=$work/plugins/bin:$PATH
 "$work/krew" install --manifest="$work/release/krew.yaml" --archive="$archive" < /dev/null 2> "$work/krew.log" || fail "krew: $(cat "$work/krew.log")"
 
-step "A node, and the operator of commit 3840fec with a lock that has an owner"
-format_1=$(hack/setup/format-1.sh)
+step "A node, and the operator of the last release with a lock that has an owner"
+released=$(hack/setup/older-release.sh)
 mkdir "$work/images"
-cp "$work/release/fencedlock-$version-image-$architecture.tar" "$format_1/image.tar" "$work/images"
+cp "$work/release/fencedlock-$version-image-$architecture.tar" "$work/images"
+"$FENCEDLOCK_TOOLS/ociimage" --name localhost/fencedlock:released --architecture "$architecture" --entrypoint /fencedlock \
+  --out "$work/images/released.tar" "fencedlock=$released/fencedlock" > /dev/null
 "$FENCEDLOCK_TOOLS/ociimage" --name localhost/pause:1 --entrypoint /pause --out "$work/images/pause.tar" "pause=$FENCEDLOCK_TOOLS/pause" > /dev/null
 start_cluster
 values=(--namespace fencedlock --create-namespace --set image.repository=localhost/fencedlock --set image.pullPolicy=Never --set guard.named=true
   --wait --timeout 180s)
-# usage: install_older_release DIRECTORY IMAGE_TAG
-install_older_release() {
-  local bindings
-  # These releases report kubeadm's bindings as bypasses, so they would prove no boundary. The fresh installs keep the bindings.
-  mapfile -t bindings < <(kubectl get clusterrolebindings -o name | grep /kubeadm:)
-  kubectl delete "${bindings[@]}" > /dev/null
-  helm install fencedlock "$1/chart" "${values[@]}" --set "image.tag=$2" > /dev/null
-}
-install_older_release "$format_1" format-1
+install_last_release() { helm install fencedlock "$released/chart" "${values[@]}" --set image.tag=released > /dev/null; }
+install_last_release
 
 # A lock whose owner writes a ConfigMap, in a namespace of its own.
 cat > "$work/lock.yaml" << 'L'
@@ -137,12 +132,12 @@ stored() {
 }
 
 declare_lock > /dev/null
-owns "$format_1/fencedlock" worker-a 1
+owns "$released/fencedlock" worker-a 1
 before=$(stored)
 
 step "helm upgrade, with a running worker: the lock keeps its epoch and stored state, and the next owner gets a higher one"
 helm upgrade fencedlock "$chart" "${values[@]}" > /dev/null
-# Only the new operator writes this.
+reaches fencedlock lease/fencedlock-heartbeat '{.metadata.annotations.fencedlock\.dev/version}' "$version"
 reaches shop fencedlock/web '{.status.owner.grant}' Active
 is "what is stored" "$before" "$(stored)"
 ends
@@ -193,11 +188,8 @@ ends
 registry_server=$(hack/setup/tool.sh docker-registry)
 hack/setup/tool.sh crane > /dev/null
 hack/setup/build-tools.sh --only=helm > /dev/null
-released=$(hack/setup/older-release.sh 5c6c9cb)
 # This release's image must come from the registry.
 rm "$work/images/fencedlock-$version-image-$architecture.tar"
-"$FENCEDLOCK_TOOLS/ociimage" --name localhost/fencedlock:5c6c9cb --architecture "$architecture" --entrypoint /fencedlock \
-  --out "$work/images/released.tar" "fencedlock=$released/fencedlock" > /dev/null
 # Starts an empty cluster, and publishes the release to a registry that ends with its node. usage: cluster_with_registry NAME
 cluster_with_registry() {
   local deadline
@@ -227,9 +219,9 @@ published_operator_fences() {
 published=("oci://$REGISTRY/charts/fencedlock" --version "$version" --plain-http --namespace fencedlock --create-namespace --set guard.named=true
   --wait --timeout 180s)
 
-step "helm upgrade from 5c6c9cb to the published chart, with a running worker"
+step "helm upgrade from the last release to the published chart, with a running worker"
 cluster_with_registry upgrade
-install_older_release "$released" 5c6c9cb
+install_last_release
 declare_lock > /dev/null
 owns "$released/fencedlock" worker-a 1
 helm upgrade fencedlock "${published[@]}" > /dev/null

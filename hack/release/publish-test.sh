@@ -68,7 +68,7 @@ mkdir "$work/checkout"
 git ls-files -z --cached --others --exclude-standard | tar --create --null --files-from - | tar --extract --directory "$work/checkout"
 cd "$work/checkout"
 ln -s "$repository/.cache" .cache
-printf '# Changelog\n\n## Unreleased\n\n- A [new page](docs/new.md).\n\n## 5c6c9cb\n\n- Older.\n' > CHANGELOG.md
+printf '# Changelog\n\n## Unreleased\n\n- A [new page](docs/new.md).\n\n## 0.0.1\n\n- Older.\n' > CHANGELOG.md
 git init --quiet
 commit copy
 old_version=$("$binary" --version | cut -d ' ' -f 2) version=97.8.6

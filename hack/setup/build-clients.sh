@@ -130,23 +130,20 @@ build_python_library() {
 # Maven runs for seconds, so the JVM's optimising compiler would only cost time.
 quick_mvn() { MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}" mvn --quiet --batch-mode "$@" >&2; }
 
-java_modules=(java)
-[ ! -d "$library_sources/spring-boot-starter" ] || java_modules+=(spring-boot-starter)
+java_modules=(java spring-boot-starter)
 java_library=.cache/java-library-$(sources_hash "${java_modules[@]/#/$library_sources/}")
 build_java_library() {
-  local module options=(--file "$java_library/java/pom.xml")
+  local module
   for module in "${java_modules[@]}"; do
     mkdir -p "$java_library/$module"
     cp -r "$library_sources/$module"/{pom.xml,src} "$java_library/$module"
   done
-  if [ -d "$java_library/spring-boot-starter" ]; then
-    cp "$library_sources/pom.xml" "$java_library"
-    options=(--file "$java_library/pom.xml" --projects 'java,spring-boot-starter' resources:resources)
-  fi
-  quick_mvn "${options[@]}" compiler:compile jar:jar dependency:copy-dependencies -DoutputDirectory=lib
+  cp "$library_sources/pom.xml" "$java_library"
+  quick_mvn --file "$java_library/pom.xml" --projects java,spring-boot-starter resources:resources compiler:compile jar:jar \
+    dependency:copy-dependencies -DoutputDirectory=lib
   ln -s java/lib "$java_library/lib"
   cp "$java_library"/java/target/fencedlock-*.jar "$java_library/fencedlock.jar"
-  [ ! -d "$java_library/spring-boot-starter" ] || cp "$java_library"/spring-boot-starter/target/fencedlock-*.jar "$java_library/starter.jar"
+  cp "$java_library"/spring-boot-starter/target/fencedlock-*.jar "$java_library/starter.jar"
 }
 
 # usage: provide_jars NAME SOURCE MAVEN_ARGUMENT…: what Maven copies for the pom.xml in that directory.
@@ -179,8 +176,7 @@ build_go_leader() {
   (cd examples/clients/go && quiet_go build -ldflags "-s -w" -o "$OLDPWD/$go_leader/worker" .)
 }
 
-# Release 5c6c9cb has none.
-[ ! -d "$library_sources/node" ] || node_library=.cache/node-library-$(sources_hash "$library_sources/node")
+node_library=.cache/node-library-$(sources_hash "$library_sources/node")
 build_node_library() {
   mkdir -p "$node_library"
   tar --create --directory "$library_sources/node" --exclude node_modules --exclude dist --exclude '*.tgz' . | tar --extract --directory "$node_library"

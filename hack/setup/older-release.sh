@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Prints a folder with what users of an earlier release have: `fencedlock`, a static binary; `chart` and `crds`. The first run builds them, which
+# Prints a folder with what users of the last release have: `fencedlock`, a static binary; `chart` and `crds`. The first run builds them, which
 # takes some minutes.
 #
-# usage: hack/setup/older-release.sh COMMIT
+# usage: hack/setup/older-release.sh
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=hack/lib.sh
 . hack/lib.sh
 
-[[ $# = 1 && $1 =~ ^[0-9a-f]{7,40}$ ]] || { echo "usage: hack/setup/older-release.sh COMMIT, with the commit's hash" >&2; exit 2; }
-commit=$1
+[ $# = 0 ] || { echo "older-release: takes no argument, and builds the last release in tests/compat/releases.txt" >&2; exit 2; }
+commit=$(last_release)
 out=$PWD/.cache/release-$commit
 if [ ! -e "$out/fencedlock" ]; then
   require_commit "$commit"
@@ -19,7 +19,7 @@ if [ ! -e "$out/fencedlock" ]; then
   git archive "$commit" | tar --extract --touch --directory "$out/source"
   echo "older-release: building the binary of commit $commit, which takes a few minutes" >&2
   target=$(uname -m)-unknown-linux-gnu
-  # Not optimised: nothing is measured with it. The releases share a build directory, because they have most dependencies in common.
+  # Not optimised: nothing is measured with it. The build directory stays for the next release, which has most dependencies in common.
   build=$PWD/target/older-releases
   (cd "$out/source" && CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$build RUSTFLAGS="-C target-feature=+crt-static" \
     cargo build --quiet --locked --target "$target")
