@@ -1,4 +1,4 @@
-"""Measures what a hold costs on a guard with checked transactions. Run it with hack/test/holds-bench.sh. It prints one JSON object per line.
+"""Measures what a hold costs on a guard with checked transactions. Run it with hack/bench/holds.sh. It prints one JSON object per line.
 
 `postgres` and `mysql` time a short hold of one client with the Python library, with durable commits: it acquires a Redis lock, runs one
 transaction with a SELECT and an UPDATE, and releases the lock. The sides are the plain lock, a hand-written fence, and fencedlock.
@@ -262,7 +262,7 @@ def count(stack: ExitStack, directory: Path, redis_port: int) -> None:
 
 def main() -> None:
     if sys.argv[1:] not in (["postgres"], ["mysql"], ["counts"]):
-        sys.exit("usage: hack/test/holds-bench.sh postgres|mysql|counts")
+        sys.exit("usage: hack/bench/holds.sh postgres|mysql|counts")
 
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="fencedlock-holds-")))

@@ -105,6 +105,6 @@ report_older_kubernetes() {
   [ -z "${MIN_KUBERNETES:-}" ] && server_version=$("$repository/.cache/tools/bin/kube-apiserver" --version 2> /dev/null) || return 0
   if [[ $server_version =~ v1\.([0-9]+) ]] && ((BASH_REMATCH[1] < 36)); then
     printf '\ntest-cluster ran on %s, without the checks of the policy fencedlock-carry, which needs 1.36.\n' "$server_version"
-    echo 'To run them: make test-newest'
+    echo 'To run them: make test-cluster VARIANT=newest'
   fi
 }

@@ -1,6 +1,6 @@
 //! Benchmarks the run time and memory of `fencedlock audit` on 10,000 and 100,000 manifests. Each application
 //! in the input has ten documents: a FencedLock and its WriteBoundary, a leader-electing Deployment with its
-//! account, role and binding, a ConfigMap, a Service, a Secret and a CronJob. `source` measures the search of source code. Run by `make bench-audit`.
+//! account, role and binding, a ConfigMap, a Service, a Secret and a CronJob. `source` measures the search of source code. Run by `make bench VARIANT=audit`.
 
 #![allow(
     missing_docs,

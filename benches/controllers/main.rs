@@ -1,5 +1,5 @@
 //! Benchmarks `type: ServiceAccount` on a real API server with 100 enrolled accounts: the time until a new
-//! leader can write, and the latency that the guard adds. Run by `make bench-controllers`. The argument `rbac`
+//! leader can write, and the latency that the guard adds. Run by `make bench VARIANT=controllers`. The argument `rbac`
 //! measures the operator's memory beside many Roles instead.
 
 #![allow(

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Finds all system packages that the given make targets need and this machine lacks. As root on Debian it installs them. Otherwise it
+# Finds all system packages that the given suites need and this machine lacks. As root on Debian it installs them. Otherwise it
 # prints one install command and fails.
 #
-# usage: hack/setup/deps.sh [--list] [TARGET…]      default: all targets. --list only prints what is missing
+# usage: hack/setup/deps.sh [--list] [TARGET[.VARIANT]…]      default: all suites. --list only prints what is missing
 set -euo pipefail
 # shellcheck source=hack/lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -10,6 +10,7 @@ set -euo pipefail
 list_only=''
 if [ "${1:-}" = --list ]; then list_only=yes && shift; fi
 targets=("$@")
+cluster='cluster|compat' lint='lint(\.others)?( |$)'
 
 is_root() { [ "$(id -u)" = 0 ]; }
 has_postgres() { system_postgres && has psql pgbench; }
@@ -26,45 +27,45 @@ require() {
 }
 
 missing_packages() {
-  local postgres='demo|postgres|cluster|campaign|clients|differential|drill|benches' node='e2e|pods|dist' release='dist|publish'
-  local clients='redis-(extended|all)|cluster-extended|clients|lint-others'
-  local mariadb='mysql|cluster|clients|differential|drill|campaign-(all|detection)|benches' gem
+  local postgres="demo|postgres|$cluster|campaign|clients|differential|drill|benches" node='e2e|pods|dist' release='dist|publish'
+  local clients="redis\.(extended|all)|cluster\.extended|clients|$lint"
+  local mariadb="mysql|$cluster|clients|differential|drill|campaign\.(all|detection)|benches" gem
   require build-essential . has cc
-  require util-linux "$postgres|$node|mysql|redis|helm|controllers|oldest" has setpriv flock
-  require procps "$node|test-(demo|postgres|redis|cluster|controllers|benches)" has pgrep kill
+  require util-linux "$postgres|$node|mysql|redis|helm" has setpriv flock
+  require procps "$node|test-(demo|postgres|redis|$cluster|benches)" has pgrep kill
   require openssl "$postgres|$node|mysql|redis" has openssl
   require postgresql "$postgres|e2e|pods" has_postgres
-  if has_postgres > /dev/null 2>&1; then require "postgresql-$(postgres_major)-repack" postgres-tools has_repack; fi
+  if has_postgres > /dev/null 2>&1; then require "postgresql-$(postgres_major)-repack" 'postgres\.tools' has_repack; fi
   require pgbouncer 'test-postgres|clients' has_pgbouncer
-  require redis-server 'demo|redis|cluster|campaign|clients|drill|benches' has redis-server redis-cli
-  require python3-venv "$clients|$release|test-postgres|cluster|campaign|differential|drill|test-api|site" python3 -c 'import ensurepip, venv'
+  require redis-server "demo|redis|$cluster|campaign|clients|drill|benches" has redis-server redis-cli
+  require python3-venv "$clients|$release|test-postgres|$cluster|campaign|differential|drill|site" python3 -c 'import ensurepip, venv'
   require mariadb-server-core "$mariadb" has mariadb-install-db
   require mariadb-client-core "$mariadb" has mariadb
   require mariadb-client 'test-mysql|routine' has mariadb-dump
-  require percona-toolkit 'test-mysql-(extended|all)' has pt-online-schema-change
+  require percona-toolkit 'test-mysql\.(extended|all)' has pt-online-schema-change
   # pip compiles mysqlclient with these.
-  require libmariadb-dev 'clients|lint-others' has mariadb_config
-  require pkgconf 'clients|lint-others' has pkg-config
-  require python3-dev 'clients|lint-others' has python3-config
-  require default-jdk-headless "$clients|$release|postgres-tools" has java javac
-  require maven "$clients|$release|postgres-tools" has mvn
+  require libmariadb-dev "clients|$lint" has mariadb_config
+  require pkgconf "clients|$lint" has pkg-config
+  require python3-dev "clients|$lint" has python3-config
+  require default-jdk-headless "$clients|$release|postgres\.tools" has java javac
+  require maven "$clients|$release|postgres\.tools" has mvn
   require npm "$clients|$release|site" has node npm
   require ruby-activerecord 'clients|test-publish' ruby -e 'require "active_record"'
   require ruby-pg clients ruby -e 'require "pg"'
   for gem in railties mysql2 sqlite3 redis; do require "ruby-$gem" clients ruby -e "gem '$gem'"; done
-  require rubocop lint-others has rubocop
-  require chromium cluster-extended has "${CHROMIUM:-chromium}"
-  require chromium-driver cluster-extended has "${CHROMEDRIVER:-chromedriver}"
+  require rubocop "$lint" has rubocop
+  require chromium 'cluster\.extended' has "${CHROMIUM:-chromium}"
+  require chromium-driver 'cluster\.extended' has "${CHROMEDRIVER:-chromedriver}"
   require curl 'test-(demo|drill|publish)' has curl
   require jq "$release" has jq
   require ruby "$release" has gem
-  require git "$release|upgrade|detection|clients|cluster|oldest|install" has git
-  require shellcheck lint-others has shellcheck
+  require git "$release|upgrade|detection|clients|$cluster|install" has git
+  require shellcheck "$lint" has shellcheck
   require prometheus 'alerts|routine' has_promtool
   require patroni routine has patroni
   require python3-etcd routine /usr/bin/python3 -c 'import etcd'
   require libfaketime campaign compgen -G '/usr/lib/*/faketime/libfaketime.so.1'
-  require ripgrep 'bench-audit|benches' has rg
+  require ripgrep 'bench\.audit|benches' has rg
   # Only root can create the network namespaces that need these.
   if is_root; then
     require nftables campaign has nft
@@ -75,7 +76,7 @@ missing_packages() {
 # Debian's versions of these are too old.
 missing_toolchains() {
   require Rust . has cargo
-  require Go '(^| )tools|lint-others|campaign|differential|e2e|dist|publish|test-(redis-|clients|helm|gitops|cluster|controllers|oldest|newest|pods|benches)' has_go
+  require Go "(^| )tools|$lint|campaign|differential|e2e|dist|publish|test-(redis\.|clients|helm|gitops|$cluster|pods|benches)" has_go
 }
 
 install() {

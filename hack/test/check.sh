@@ -24,10 +24,8 @@ case $part in
     ;;
 esac
 
-cargo=${CARGO:-cargo}
-"$cargo" fmt --all --check
-"$cargo" clippy --locked --workspace --all-targets -- --deny warnings
-"$cargo" test --locked --workspace --lib --test cli --test layout
+hack/lint/run.sh rust
+"${CARGO:-cargo}" test --locked --workspace --lib --test cli --test layout
 for target in $suite; do make --no-print-directory "$target" TESTS="$filters"; done
 
 printf '\ncheck: passed in %d min %d s. Of the server tests, it ran only: make %s%s\n' \

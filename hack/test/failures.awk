@@ -1,6 +1,6 @@
 # Prints the output of each failed test in a suite's log, with the command that reruns it. If the log names no test, prints its end.
 #
-# usage: awk -v suite=TARGET -f hack/test/failures.awk LOG
+# usage: awk -v suite=NAME -v rerun=COMMAND -f hack/test/failures.awk LOG
 
 function report(name, output, command) {
   printf "\n=== %s failed: %s\n%s\nrerun: %s\n", suite, name, output, command
@@ -46,5 +46,5 @@ is_output { outputs[count] = outputs[count] $0 "\n" }
 END {
   if (reported) exit
   for (i = NR > 40 ? NR - 39 : 1; i <= NR; i++) text = text tail[i % 40] "\n"
-  report("the end of its log", text, "make " suite)
+  report("the end of its log", text, rerun)
 }

@@ -20,7 +20,7 @@ for values in '' guard.named=true,replicas=1 'namespaces={a,b}' guard.carry=true
   render() { "$1" template fencedlock charts/fencedlock --namespace fencedlock --kube-version 1.36 --set "$values"; }
   by_helm4=$(render "$FENCEDLOCK_TOOLS/helm")
   by_helm3=$(render "$helm3")
-  diff --ignore-blank-lines <(echo "$by_helm4") <(echo "$by_helm3") || { echo "test-oldest: Helm 3 renders the chart differently with --set '$values'" >&2; exit 1; }
+  diff --ignore-blank-lines <(echo "$by_helm4") <(echo "$by_helm3") || { echo "test-cluster.oldest: Helm 3 renders the chart differently with --set '$values'" >&2; exit 1; }
 done
 
 # The tools of the other tests, with these two in their places.
@@ -30,6 +30,6 @@ mkdir -p "$tools"
 ln -s "$FENCEDLOCK_TOOLS"/* "$tools/"
 ln -sfn "$apiserver" "$tools/kube-apiserver"
 ln -sfn "$helm3" "$tools/helm"
-echo "test-oldest: $("$tools/kube-apiserver" --version), $("$tools/helm" version --short)"
+echo "test-cluster.oldest: $("$tools/kube-apiserver" --version), $("$tools/helm" version --short)"
 # This API server can crash when one thread compiles a policy while another evaluates one (kubernetes#135757), so each server gets one thread.
 GOMAXPROCS=1 FENCEDLOCK_TEST_TOOLS=$tools cargo test --locked --workspace --test helm --test cluster -- --test-threads=4 admission_fields:: crd:: guard:: objects:: object_bypasses:: chart:: epochs:: service_account::

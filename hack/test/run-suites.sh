@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Runs each make target that this machine can run, even after a failure, and ends with the output of each failed test and a table of
+# Runs each suite that this machine can run, even after a failure, and ends with the output of each failed test and a table of
 # results. Fails if a suite failed, or, with CI set, if a suite lacks a program. The logs stay in target/suites.
 #
 # usage: hack/test/run-suites.sh STEP…
-#   STEP   a target, or lanes that run side by side: `a+b,c` runs b and then c beside a. Only the first lane's output is shown
+#   STEP   a suite, or lanes that run side by side: `a+b,c` runs b and then c beside a. Only the first lane's output is shown
+#
+# A suite is a make target, or TARGET.VARIANT for `make TARGET VARIANT=…`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=hack/lib.sh
@@ -20,23 +22,27 @@ missing_programs() {
 # Prints why this machine cannot run the node that a suite needs, or nothing.
 node_obstacle() {
   case $1,${E2E_CONTEXT:-} in
-    test-pods, | e2e, | e2e-release, | test-dist,*) hack/servers/node/able.sh 2>&1 | sed 's/^node: //' || true ;;
+    test-pods, | e2e, | e2e.release, | test-dist,*) hack/servers/node/able.sh 2>&1 | sed 's/^node: //' || true ;;
   esac
 }
+
+# Prints the arguments with which make runs a suite.
+make_arguments() { echo "${1/./ VARIANT=}"; }
 
 duration() { echo "$(($1 / 60)) min $(($1 % 60)) s"; }
 
 # Runs a suite, and writes its log and its row of the table: the outcome, and the details.
 run() {
-  local suite=$1 reason details outcome=failed started=$SECONDS measure=()
+  local suite=$1 reason details outcome=failed started=$SECONDS measure=() arguments
   reason=$(node_obstacle "$suite")
   if [ -n "$reason" ]; then echo "no-node|$reason" > "$logs/$suite.result" && return; fi
   reason=$(missing_programs "$suite")
   if [ -n "$reason" ]; then echo "missing|missing: $reason" > "$logs/$suite.result" && return; fi
 
-  printf '\n=== make %s\n' "$suite"
+  read -ra arguments <<< "$(make_arguments "$suite")"
+  printf '\n=== make %s\n' "${arguments[*]}"
   if has python3 && [ "$(uname -s)" = Linux ]; then measure=(python3 hack/test/cpu_time.py "$logs/$suite.cpu"); fi
-  if "${measure[@]}" make --no-print-directory "$suite" 2>&1 | tee "$logs/$suite.log"; then outcome=passed; fi
+  if "${measure[@]}" make --no-print-directory "${arguments[@]}" 2>&1 | tee "$logs/$suite.log"; then outcome=passed; fi
 
   details=$(duration $((SECONDS - started)))
   [ ! -s "$logs/$suite.cpu" ] || details=$(printf '%-13s CPU: %s' "$details" "$(duration "$(< "$logs/$suite.cpu")")")
@@ -80,7 +86,10 @@ for suite in "${suites[@]}"; do
   IFS='|' read -r outcome details < "$logs/$suite.result"
   case $outcome in
     passed) result=passed passed=$((passed + 1)) ;;
-    failed) result=FAILED failed=$((failed + 1)) && awk -v suite="$suite" -f hack/test/failures.awk "$logs/$suite.log" ;;
+    failed)
+      result=FAILED failed=$((failed + 1))
+      awk -v suite="$suite" -v rerun="make $(make_arguments "$suite")" -f hack/test/failures.awk "$logs/$suite.log"
+      ;;
     *) result='COULD NOT RUN' not_run=$((not_run + 1)) ;;
   esac
   [ "$outcome" != missing ] || lacks_program=yes

@@ -48,6 +48,10 @@ hosted_groups=$(sed -nE 's/^ +(group: \[(.*)\]|- run: \.ci\/run ([a-z]+))$/\2\3/
   { echo "test-scripts: each of the Makefile's TEST_GROUPS needs one job in ci.yml or nightly.yml" >&2 && exit 1; }
 main_suites=$(make --dry-run --no-print-directory test | cut -d ' ' -f 2- | tr +, ' ')
 
+variants=$(awk '/^VARIANTS_(test-|e2e|lint)/ { for (i = 3; i <= NF; i++) print substr($1, 10) "." $i }' Makefile | sort)
+[ "$variants" = "$(make --dry-run --no-print-directory test-all | cut -d ' ' -f 2- | grep -Eo '[a-z0-9-]+\.[a-z]+' | sort)" ] ||
+  { echo "test-scripts: each variant of a suite needs to be in one of the Makefile's groups" >&2 && exit 1; }
+
 # Two releases with one version cannot be told apart, neither by Helm nor by a node's image cache.
 python3 hack/release/version.py check "$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)"
 python=$(python3 -c 'import sys; print(sys.executable)')
@@ -67,16 +71,27 @@ check "but no Java, Node, Ruby or browser" 1 '^$' "hack/setup/deps.sh --list $ma
 check "a user gets one command" 1 'sudo apt-get install [-a-z0-9 ]*redis-server [-a-z0-9 ]*chromium .*Go is missing' hack/setup/deps.sh
 check "nothing is installed without root" 1 '^$' 'test -e apt.log'
 stand_in bin/id 'echo 0'
-check "root installs everything at once" 0 'install --yes [-a-z ]* util-linux openssl redis-server$' 'hack/setup/deps.sh bench-redis && cat apt.log'
-check "an ineffective installation fails" 1 'missing.*shellcheck' 'hack/setup/deps.sh lint-others'
+check "root installs everything at once" 0 'install --yes [-a-z ]* util-linux openssl redis-server$' 'hack/setup/deps.sh bench.redis && cat apt.log'
+check "an ineffective installation fails" 1 'missing.*shellcheck' 'hack/setup/deps.sh lint.others'
+
+new_machine
+cp "$repository/Makefile" .
+check "an unknown variant is refused, with the valid ones" 2 'no variant "nope". Its variants: extended tools all' 'make test-postgres VARIANT=nope'
+check "so are two variants" 2 'no variant "tools all"' 'make test-postgres VARIANT="tools all"'
+check "so is a variant of a target that has none" 2 'Its variants: none' 'make test VARIANT=all'
+check "the environment selects no variant" 0 'suite.sh test-redis$' 'VARIANT=all make --dry-run test-redis'
+check "an unknown suite fails" 2 'no suite test-redis.nope' 'hack/test/suite.sh test-redis.nope'
 
 new_machine
 printf 'good: ; @:\nbad: ; @exit 1\n' > Makefile
 check "a failure does not stop later suites" 1 'bad +FAILED .*good +passed .*1 passed, 1 failed' 'hack/test/run-suites.sh bad good'
-check "a suite that cannot run is listed" 0 'lint-others +COULD NOT RUN +missing: Go .*shellcheck' 'hack/test/run-suites.sh good lint-others'
-check "CI must have every program" 1 'a missing program is a failure' 'CI=1 hack/test/run-suites.sh good lint-others'
+check "a suite that cannot run is listed" 0 'lint.others +COULD NOT RUN +missing: Go .*shellcheck' 'hack/test/run-suites.sh good lint.others'
+check "CI must have every program" 1 'a missing program is a failure' 'CI=1 hack/test/run-suites.sh good lint.others'
 check "but not a node" 0 'test-pods +COULD NOT RUN +this machine cannot run a real node: it needs root' 'CI=1 hack/test/run-suites.sh test-pods'
 check "a failure without a test shows its log" 1 'bad failed: the end of its log.*rerun: make bad' 'hack/test/run-suites.sh bad'
+printf 'varied: ; @test "$(VARIANT)" = good\n' >> Makefile
+check "each variant is a suite of its own" 1 'rerun: make varied VARIANT=bad .*varied.good +passed .*varied.bad +FAILED' \
+  'hack/test/run-suites.sh varied.good varied.bad'
 ln -s "$python" bin/python3
 check "a measured suite keeps its result" 1 'bad +FAILED .*good +passed .*CPU: 0 min' 'hack/test/run-suites.sh bad good'
 check "the CPU time includes an orphan's" 0 '^[1-9]$' \
@@ -139,13 +154,13 @@ check "the tests need a later version than the demo" 1 'needs Go 1.26' "$tests"
 control_plane bin 1.34 path
 check "the demo uses the PATH, without Go" 0 '(from path.*){3}' "$demo"
 check "the tests fall back to an older version, without a second search" 0 '^build-tools: ready .*from path$' "$tests"
-check "test-newest needs the newest version" 1 'needs Go 1.26' "export MIN_KUBERNETES=newest; $tests"
+check "test-cluster.newest needs the newest version" 1 'needs Go 1.26' "export MIN_KUBERNETES=newest; $tests"
 check "MIN_KUBERNETES allows an older one" 0 'from path' "export MIN_KUBERNETES=1.34; $tests"
 check "PREBUILT disables a source" 1 'needs Go 1.26' "export PREBUILT=conda; $demo"
 control_plane assets 1.31 assets
 check "KUBEBUILDER_ASSETS comes first" 0 '(from assets.*){3}' "export KUBEBUILDER_ASSETS=assets; $demo"
 control_plane .cache/tools/bin 1.34 path
-check "the checks that need a later version are named" 0 'v1.34.*fencedlock-carry.*make test-newest' '. hack/lib.sh; report_older_kubernetes'
+check "the checks that need a later version are named" 0 'v1.34.*fencedlock-carry.*make test-cluster VARIANT=newest' '. hack/lib.sh; report_older_kubernetes'
 control_plane .cache/tools/bin "$newest" path
 check "the newest version leaves none out" 0 '^$' '. hack/lib.sh; report_older_kubernetes'
 

@@ -418,7 +418,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
 
 /// Each section covers a write to guarded objects by a Kubernetes controller or the API server.
 #[tokio::test]
-#[ignore = "needs kube-controller-manager: make test-controllers"]
+#[ignore = "needs kube-controller-manager: make test-cluster VARIANT=controllers"]
 async fn kubernetes_own_controllers_keep_working() {
     let plane = start_guarded_plane("controllers").for_this_test();
     let _controllers = plane.start_controllers();

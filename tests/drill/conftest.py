@@ -14,7 +14,7 @@ TABLE = "create table records (name varchar(80) primary key, epoch int not null,
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: only `make test-drill-all` runs it")
+    config.addinivalue_line("markers", "slow: only `make test-drill VARIANT=all` runs it")
 
 
 @pytest.fixture(scope="session")

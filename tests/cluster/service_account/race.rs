@@ -211,7 +211,7 @@ async fn race(fixture: &Fixture, is_guarded: bool) -> RaceResult {
 
 /// The races run one after the other, because the controller acts on all namespaces.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs kube-controller-manager: make test-controllers"]
+#[ignore = "needs kube-controller-manager: make test-cluster VARIANT=controllers"]
 async fn stalled_controller_manager_makes_stale_writes_only_without_the_guard() {
     let fixture = Fixture::privileged().await;
     let operator = fixture.operator(Duration::from_secs(2)).await;

@@ -16,16 +16,13 @@ use super::{
 
 /// The samples of each figure, and their unit.
 fn run(part: &str) -> BTreeMap<String, (Vec<f64>, String)> {
-    let output = Command::new(repository().join("hack/test/holds-bench.sh"))
+    let output = Command::new(repository().join("hack/bench/holds.sh"))
         .arg(part)
         .env("FENCEDLOCK", program())
         .stderr(Stdio::inherit())
         .output()
         .unwrap();
-    assert!(
-        output.status.success(),
-        "hack/test/holds-bench.sh {part} failed"
-    );
+    assert!(output.status.success(), "hack/bench/holds.sh {part} failed");
 
     let figure = |line: &str| {
         let figure: Value = serde_json::from_str(line).unwrap();

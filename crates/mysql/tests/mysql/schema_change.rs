@@ -33,7 +33,7 @@ async fn claimed_write(session: &mut Session, insert: &str) -> u16 {
 }
 
 #[tokio::test]
-#[ignore = "needs percona-toolkit: make test-mysql-extended"]
+#[ignore = "needs percona-toolkit: make test-mysql VARIANT=extended"]
 async fn the_guard_moves_to_the_new_table_while_the_application_writes() {
     // With MariaDB's default, the tool's copy can deadlock with an insert, also without a guard.
     let server = Server::with_options(&["--innodb-autoinc-lock-mode=2"]);
@@ -109,7 +109,7 @@ async fn the_guard_moves_to_the_new_table_while_the_application_writes() {
 
 /// The twin of the test above. In MySQL a role has a host, so the tool needs no plugin there.
 #[tokio::test]
-#[ignore = "needs percona-toolkit: make test-mysql-extended"]
+#[ignore = "needs percona-toolkit: make test-mysql VARIANT=extended"]
 async fn triggers_that_the_tool_breaks_without_the_plugin_are_reported_and_repaired() {
     let server = Server::new();
     for mode in ["Observe", "Enforce"] {

@@ -264,7 +264,7 @@ fn follow_binary_log(server: &Server, library: &str) -> std::net::TcpStream {
 }
 
 #[tokio::test]
-#[ignore = "needs MySQL: make test-mysql-all"]
+#[ignore = "needs MySQL: make test-mysql VARIANT=all"]
 async fn mysql_only_a_migration_tool_is_no_replica() {
     for (library, expected) in [("go-mysql", 0), ("libmysql", 1)] {
         let server = Server::new();

@@ -2,7 +2,7 @@
 //! non-superuser administrator creates the operator's role with the SQL from docs/postgres.md.
 //!
 //! `make test` runs the machine's own version, the extended tests the newest one, and
-//! `make test-postgres-all` the others.
+//! `make test-postgres VARIANT=all` the others.
 
 use std::{
     io::{Write, stderr},
@@ -47,20 +47,20 @@ rows! {
     // Not the shared server: before version 16, other tests would report the administrator's CREATEROLE as a
     // bypass.
     the_machines_own: &Server::start("own", &[]), "";
-    #[ignore = "make test-postgres-all"]
+    #[ignore = "make test-postgres VARIANT=all"]
     major_14: &Server::start("14", &["major=14"]), "";
-    #[ignore = "make test-postgres-all"]
+    #[ignore = "make test-postgres VARIANT=all"]
     major_15: &Server::start("15", &["major=15"]), "";
-    #[ignore = "make test-postgres-all"]
+    #[ignore = "make test-postgres VARIANT=all"]
     major_16: &Server::start("16", &["major=16"]), "";
-    #[ignore = "make test-postgres-all"]
+    #[ignore = "make test-postgres VARIANT=all"]
     major_17: &Server::start("17", &["major=17"]), "";
 }
 
 /// One test for each major version, which runs the cases for shared tables and keys.
 macro_rules! shared_tables_and_keys {
     ($($name:ident: $major:literal;)*) => {
-        $(#[tokio::test] #[ignore = "make test-postgres-all"] async fn $name() {
+        $(#[tokio::test] #[ignore = "make test-postgres VARIANT=all"] async fn $name() {
             crate::shared::run_all(&Server::start(stringify!($name), &[concat!("major=", $major)])).await;
         })*
     };
@@ -76,7 +76,7 @@ shared_tables_and_keys! {
 
 /// Creates each bypass that exists only in newer PostgreSQL versions.
 #[tokio::test]
-#[ignore = "make test-postgres-all"]
+#[ignore = "make test-postgres VARIANT=all"]
 async fn bypasses_of_newer_servers_are_reported() {
     // Some of these changes are server-wide.
     let server = Server::start("newer", &["major=18"]);

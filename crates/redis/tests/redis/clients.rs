@@ -17,7 +17,7 @@ async fn ends_when_it_is_refused(program: &str, arguments: &[&str]) {
     let clients = repository().join(".cache/clients/redis");
     assert!(
         clients.exists(),
-        "run hack/setup/build-clients.sh (or `make test-redis-extended`, which does)"
+        "run hack/setup/build-clients.sh (or `make test-redis VARIANT=extended`, which does)"
     );
     let url = password("a")
         .url(

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::application::{Application, GUARDS, recipe};
 
 #[tokio::test]
-#[ignore = "needs five versions of PostgreSQL: make test-postgres-tools"]
+#[ignore = "needs five versions of PostgreSQL: make test-postgres VARIANT=tools"]
 async fn the_guard_survives_pg_upgrade_through_every_version() {
     let server = Server::start("upgrade", &["major=14"]);
     let mut applications = Vec::new();
@@ -49,7 +49,7 @@ fn repack(db: &Db) -> Command {
 }
 
 #[tokio::test]
-#[ignore = "needs the extension pg_repack: make test-postgres-tools"]
+#[ignore = "needs the extension pg_repack: make test-postgres VARIANT=tools"]
 async fn pg_repack_keeps_the_guard_and_needs_one_exemption() {
     for guard @ (mode, _) in GUARDS {
         let mut application = Application::guarded(Server::shared(), guard).await;

@@ -47,13 +47,13 @@ async fn migrate(tool: &str, configure: &str) {
 }
 
 #[tokio::test]
-#[ignore = "starts a JVM four times: make test-postgres-tools"]
+#[ignore = "starts a JVM four times: make test-postgres VARIANT=tools"]
 async fn flyway_migrates() {
     migrate("flyway", "").await;
 }
 
 #[tokio::test]
-#[ignore = "starts a JVM four times: make test-postgres-tools"]
+#[ignore = "starts a JVM four times: make test-postgres VARIANT=tools"]
 async fn liquibase_migrates() {
     migrate("liquibase", "").await;
 }
