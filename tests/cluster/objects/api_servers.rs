@@ -1,61 +1,91 @@
 //! Proofs with several API servers, each of which loads policies independently.
 
+use fencedlock_testkit::reserve_port;
+
 use super::*;
 
-/// An API server that does not enforce the policies is detected, even if all others do.
-#[tokio::test]
-async fn every_api_server_is_tried() {
-    let plane = start_guarded_plane("two").for_this_test();
-    let objects = ObjectFixture::on(plane).await;
-    let at_7 = owner(7, "worker-a", Some(objects.uid("worker-a")));
-    let others = [
-        plane.start_extra_apiserver(&[]),
-        plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
-    ];
-    let clients = [
-        objects.operator_at(others[0].port).await,
-        objects.operator_at(others[1].port).await,
-    ];
-    let first = ("first".to_owned(), objects.operator.clone());
-    let second = ("second".to_owned(), clients[0].clone());
-    let unenforcing = ("unenforcing".to_owned(), clients[1].clone());
-    let backend_with = |servers: Vec<(String, Client)>| {
+/// Other tests must not find the additional API servers.
+static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("two"));
+
+/// Activates an owner, and runs a proof on the control plane's own API server and on another one.
+async fn examine_with(objects: &ObjectFixture, name: &str, other: Client) -> Examination {
+    let backend = |servers| {
         objects
             .backend(spec("PodIdentity"), GuardMode::Enforce)
             .with_servers(ApiServers::These(servers))
     };
+
+    let at_7 = owner(7, "worker-a", Some(objects.uid("worker-a")));
     assert_eq!(
-        backend_with(vec![]).activate_now(&at_7).await,
+        backend(vec![]).activate_now(&at_7).await,
         Ok(Activation::Activated)
     );
-    let examine = async |servers| {
-        backend_with(servers)
-            .examine_now(&ExamineRequest::default())
-            .await
-            .unwrap()
-    };
-    let good = examine(vec![first.clone(), second.clone()]).await;
-    assert_eq!(
-        good.answers.as_ref().unwrap().of(Probe::StaleRefused),
-        Some(&Outcome::Passed),
-        "{:?}",
-        good.unfinished()
-    );
-    let bad = examine(vec![first.clone(), second, unenforcing]).await;
-    let failed = bad
+
+    let servers = vec![
+        ("first".to_owned(), objects.operator.clone()),
+        (name.to_owned(), other),
+    ];
+    backend(servers)
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap()
+}
+
+fn stale_write(examined: &Examination) -> &Outcome {
+    examined
         .answers
         .as_ref()
-        .unwrap()
-        .of(Probe::StaleRefused)
-        .unwrap();
+        .and_then(|answers| answers.of(Probe::StaleRefused))
+        .unwrap_or_else(|| panic!("{:?}", examined.unfinished()))
+}
+
+#[tokio::test]
+async fn two_servers_that_enforce_the_policies_pass() {
+    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let second = DEDICATED_PLANE.start_extra_apiserver(&[]);
+    let client = objects.operator_at(second.port).await;
+
+    let examined = examine_with(&objects, "second", client).await;
+
+    assert_eq!(stale_write(&examined), &Outcome::Passed);
+}
+
+#[tokio::test]
+async fn one_server_that_ignores_the_policies_refutes_the_proof() {
+    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let unenforcing = DEDICATED_PLANE
+        .start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]);
+    let client = objects.operator_at(unenforcing.port).await;
+
+    let examined = examine_with(&objects, "unenforcing", client).await;
+
+    let outcome = stale_write(&examined);
     assert!(
-        matches!(failed, Outcome::Failed(ProbeFailure::Accepted, reason)
+        matches!(outcome, Outcome::Failed(ProbeFailure::Accepted, reason)
             if reason.contains("API server unenforcing accepts")),
-        "{failed:?}"
+        "{outcome:?}"
     );
-    let (findings, proven) = conclude(&bad, None, Some(1), Timestamp::now());
+    let (findings, proven) = conclude(&examined, None, Some(1), Timestamp::now());
     assert!(findings.stale_accepted().is_some() && proven.is_none());
-    // A cluster that is too old for policies is identified by its version.
+}
+
+#[tokio::test]
+async fn an_unreachable_server_makes_the_proof_inconclusive() {
+    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let client = Client::try_from(objects.operator_config(reserve_port()).await).unwrap();
+
+    let examined = examine_with(&objects, "gone", client).await;
+
+    let outcome = stale_write(&examined);
+    assert!(
+        matches!(outcome, Outcome::Inconclusive(reason) if reason.contains("API server gone")),
+        "{outcome:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_cluster_that_is_too_old_for_policies_is_named_by_its_version() {
+    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
     let since_36 = if has_mutating_policy() {
         ",MutatingAdmissionPolicy"
     } else {
@@ -64,36 +94,28 @@ async fn every_api_server_is_tried() {
     let without = format!(
         "ValidatingAdmissionPolicy,ValidatingAdmissionWebhook,MutatingAdmissionWebhook{since_36}"
     );
-    let old = plane.start_extra_apiserver(&[
+    let old = DEDICATED_PLANE.start_extra_apiserver(&[
         "--runtime-config=admissionregistration.k8s.io/v1=false",
         &format!("--disable-admission-plugins={without}"),
     ]);
-    let spec_of = |spec: Value| serde_json::from_value::<KubernetesBoundary>(spec).unwrap();
-    let old = Kubernetes::new(
+    let backend = Kubernetes::new(
         objects.operator_at(old.port).await,
         objects.lab.namespace.clone(),
         "objects".into(),
-        spec_of(spec("PodIdentity")),
+        serde_json::from_value(spec("PodIdentity")).unwrap(),
         GuardMode::Enforce,
     );
-    let message = old
+
+    let examined = backend
         .examine_now(&ExamineRequest::default())
         .await
-        .unwrap()
-        .unfinished()
         .unwrap();
+
+    let message = examined.unfinished().unwrap();
     assert!(
         message.contains("this cluster (Kubernetes v1.")
             && message.contains("to Kubernetes 1.30 or later"),
         "{message}"
-    );
-    // An unreachable API server makes the result inconclusive.
-    let [_, stopped] = others;
-    drop(stopped);
-    let gone = examine(vec![first, ("gone".to_owned(), clients[1].clone())]).await;
-    assert!(
-        matches!(gone.answers.as_ref().unwrap().of(Probe::StaleRefused), Some(Outcome::Inconclusive(reason))
-            if reason.contains("API server gone"))
     );
 }
 
