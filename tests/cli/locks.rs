@@ -224,7 +224,7 @@ fn wrapper_without_a_name_argument_names_its_lock_and_its_definition_is_no_call(
     assert_eq!(locks(&project.audit(&[])), ["fetch jobs.js:6"]);
 }
 
-/// The baselines in `locks.out` have the entries that release 5c6c9cb writes.
+/// The baselines in `locks.out` are as an earlier release stored them.
 #[test]
 fn released_baselines_silence_the_same_code() {
     for name in [

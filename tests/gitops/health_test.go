@@ -145,14 +145,24 @@ func merge(target, patch object) {
 	}
 }
 
+// lastRelease returns the name of the newest folder of stored state.
+func lastRelease(t *testing.T) string {
+	text, err := os.ReadFile("../compat/releases.txt")
+	check(t, err)
+	releases := strings.Fields(string(text))
+	return releases[len(releases)-1]
+}
+
 // variation patches a stored object that is Enforced, or Proven in PostgreSQL by a guard that enforces.
 func variation(t *testing.T, kind, patch string) object {
 	var changes object
 	check(t, yaml.Unmarshal([]byte("{"+patch+"}"), &changes))
-	for _, resource := range stored(t, "../compat/5c6c9cb/locks.yaml") {
+	for _, resource := range stored(t, filepath.Join("../compat", lastRelease(t), "locks.yaml")) {
 		spec, verdict := resource["spec"].(object), resource["status"].(object)["verdict"]
 		isProven := verdict == "Proven" && spec["type"] == "Postgres" && spec["mode"] == "Enforce"
 		if resource["kind"] == kind && (verdict == "Enforced" || isProven) {
+			// A stored verdict would expire one day.
+			delete(resource["status"].(object), "validUntil")
 			merge(resource, changes)
 			return resource
 		}
