@@ -1,9 +1,8 @@
 //! The client for workers. Acquires, renews and releases a Lease as client-go does, detects its loss, and
 //! waits for the epoch (fencing token) of each acquisition.
 //!
-//! Start with [`hold::hold`]. [`acquire::Election`] and [`grant::grant_status`] are pure; [`elect::compete`]
-//! runs the election against a cluster. The operator uses the same code for its own leader election, which
-//! needs no epoch.
+//! Start with [`hold::hold`]. [`elect::run`] only elects a leader, for a controller that the API server fences and
+//! that needs no epoch.
 //!
 //! # Example
 //!
@@ -51,39 +50,23 @@
 //! ```
 
 pub mod acquire {
-    //! Leader election logic that follows client-go (`k8s.io/client-go/tools/leaderelection`).
-    //!
-    //! Decides when to acquire a Lease and which spec to write. It does no I/O, and takes clocks as arguments.
+    //! The timing of an election, as in client-go (`k8s.io/client-go/tools/leaderelection`).
+
+    pub use fencedlock_client::lease::acquire::{Timing, TimingError};
+}
+
+pub mod elect {
+    //! Elects a leader with a Lease, as client-go does.
     //!
     //! The times in a Lease's spec come from another machine and are never compared. A Lease has expired when its
     //! record has not changed for its duration: by the local monotonic clock or, for the time before this process
     //! first read it, by the API server's.
 
-    pub use fencedlock_client::lease::acquire::{Election, LeaseAction, Timing, TimingError};
-}
-
-pub mod elect {
-    //! Drives an [`Election`](super::acquire::Election) against a cluster.
-
-    pub use fencedlock_client::lease::elect::{Elector, compete, release_lease, run};
-}
-
-pub mod grant {
-    //! Determines the epoch (fencing token) granted to an acquisition of the Lease, and whether it is still valid
-    //! (docs/development/design.md, Grants). Does no I/O.
-
-    pub use fencedlock_client::lease::grant::{GrantStatus, grant_status};
+    pub use fencedlock_client::lease::elect::{Elector, run};
 }
 
 pub mod hold {
     //! Acquires and renews a lock's Lease, and tracks the epoch (fencing token) granted to that acquisition.
 
-    pub use fencedlock_client::lease::hold::{Hold, Lock, hold, hold_reporting_holder};
-}
-
-pub mod redis {
-    //! Redis credentials for a lock's owner: the user of its epoch, and a per-process password that neither the
-    //! operator nor other workers see.
-
-    pub use fencedlock_client::lease::redis::Password;
+    pub use fencedlock_client::lease::hold::{Hold, Lock, hold};
 }

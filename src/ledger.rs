@@ -1,11 +1,9 @@
 //! The operation ledger: a PostgreSQL table that records requests to a receiver that cannot refuse a former
 //! owner, and their outcomes. It is guarded like any other table of the lock.
 //!
-//! Start with `ledger.sql`, which contains all the rules; [`LedgerLocation::script`] renders it. Rust workers
-//! use [`client`], and others call the SQL functions. A ledger must not affect verdicts, because it cannot
-//! make the receiver refuse a request.
+//! Start with [`client`]. A ledger does not affect verdicts, because it cannot make the receiver refuse a request.
 
-pub use fencedlock_client::ledger::{LedgerLocation, LocationError, MAX_TABLE, Roles};
+pub use fencedlock_client::ledger::{LedgerLocation, LocationError};
 
 pub mod client {
     //! The ledger client for Rust workers. Each step runs under the worker's claim in its own transaction, which

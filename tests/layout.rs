@@ -291,6 +291,35 @@ fn cycles(mut imports_graph: Graph) -> Graph {
     }
 }
 
+/// The name of a public struct or enum, and the names in the types of its public fields.
+fn public_type(item: &Item) -> Option<(String, BTreeSet<String>)> {
+    let is_public = |visibility: &Visibility| matches!(visibility, Visibility::Public(_));
+    let (name, fields): (_, Vec<_>) = match item {
+        Item::Struct(item) if is_public(&item.vis) => (
+            &item.ident,
+            item.fields
+                .iter()
+                .filter(|field| is_public(&field.vis))
+                .collect(),
+        ),
+        Item::Enum(item) if is_public(&item.vis) => (
+            &item.ident,
+            item.variants
+                .iter()
+                .flat_map(|variant| &variant.fields)
+                .collect(),
+        ),
+        _ => return None,
+    };
+
+    let mut source = Source::default();
+    fields.iter().for_each(|field| source.visit_type(&field.ty));
+    Some((
+        name.to_string(),
+        source.paths.into_iter().flatten().collect(),
+    ))
+}
+
 fn module(name: &str) -> Module {
     name.split("::")
         .filter(|segment| !segment.is_empty())
@@ -465,6 +494,73 @@ fn the_facade_names_each_item_that_it_exports() {
         assert!(
             !source.has_glob_reexport,
             "a `*` in {module:?} would release every later item too"
+        );
+    }
+}
+
+#[test]
+fn the_facade_hides_only_the_command_line() {
+    for (module, text) in crate_named(FACADE).files {
+        let unexpected = text.replace("#[doc(hidden)]\npub mod cli;", "");
+        assert!(
+            !unexpected.contains("doc(hidden)"),
+            "{module:?} hides an item: import it from its own crate instead"
+        );
+    }
+}
+
+#[test]
+fn the_facade_exports_every_type_in_the_custom_resources() {
+    let mut types = Vec::new();
+    for (module, text) in crate_named("fencedlock-core").files {
+        if module
+            .first()
+            .is_some_and(|folder| folder == "api" || folder == "epoch")
+        {
+            types.extend(
+                syn::parse_file(&text)
+                    .unwrap()
+                    .items
+                    .iter()
+                    .filter_map(public_type),
+            );
+        }
+    }
+
+    let facade = Sources::parse(crate_named(FACADE).files).0;
+    let exported: Vec<_> = ["api", "epoch"]
+        .into_iter()
+        .flat_map(|name| &facade[&module(name)].imports)
+        .map(|(name, _)| name)
+        .collect();
+
+    for (name, parts) in types.iter().filter(|(name, _)| exported.contains(&name)) {
+        let missing: Vec<_> = types
+            .iter()
+            .map(|(other, _)| other)
+            .filter(|other| parts.contains(*other) && !exported.contains(other))
+            .collect();
+        assert!(
+            missing.is_empty(),
+            "{name} contains {missing:?}, which the facade does not export"
+        );
+    }
+    assert!(
+        types
+            .iter()
+            .any(|(name, parts)| name == "FencedLockStatus" && parts.contains("Grant"))
+    );
+}
+
+#[test]
+fn the_root_uses_each_of_its_dependencies() {
+    let root = crate_named(FACADE);
+
+    for dependency in &root.dependencies {
+        let path = format!("{}::", dependency.replace('-', "_"));
+        assert!(
+            root.files.iter().any(|(_, text)| text.contains(&path)),
+            "nothing in src uses {dependency}: remove it, or move it to [dev-dependencies]"
         );
     }
 }

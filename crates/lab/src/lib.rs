@@ -1,6 +1,6 @@
 //! A real control plane with the operator in it, for the root package's cluster tests and benchmarks.
 //!
-//! Start with [`Lab`], a test's own namespace. This crate depends on the facade, and so on the whole product: only
+//! Start with [`Lab`], a test's own namespace. This crate depends on the operator and on every store: only
 //! the root package may use it, as a development dependency. A helper that needs neither the control plane nor the
 //! operator belongs in `fencedlock-testkit` or `fencedlock-test-servers`, unless only benchmarks use it.
 
