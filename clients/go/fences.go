@@ -140,22 +140,13 @@ func (f *Fences) takeWhileOwned(ctx context.Context, name string, keys []string,
 // takeAll returns a claim for each key. One ticket serves all of them. Each take commits before the next begins, so takes cannot deadlock.
 func (f *Fences) takeAll(ctx context.Context, name string, keys []string, ticket string) (claims []string, _ error) {
 	for _, key := range keys {
-		claim, err := f.take(ctx, name, key, ticket)
+		claim, err := f.query(ctx, postgres.TakeChecked, name, ticket, key)
 		if err != nil {
 			return nil, err
 		}
 		claims = append(claims, claim)
 	}
 	return claims, nil
-}
-
-func (f *Fences) take(ctx context.Context, name, key, ticket string) (claim string, err error) {
-	claim, err = f.query(ctx, postgres.TakeChecked, name, ticket, key)
-	if postgres.State(err) == postgres.NoFunction {
-		// The guard is older than checked transactions.
-		return f.query(ctx, postgres.TakeKey, name, ticket, key)
-	}
-	return claim, err
 }
 
 // HoldOrdered is like Hold, and presents the lock's own token to the fence.
@@ -297,7 +288,13 @@ func classify(err *error) {
 func (f *Fences) query(ctx context.Context, statement, name string, args ...any) (string, error) {
 	// A take is not a write of the enclosing holds.
 	value, err := f.run(hold.Without(ctx), statement, append([]any{name}, args...)...)
-	if state := postgres.State(err); state == postgres.NoSchema || state == postgres.NoFunction {
+	state := postgres.State(err)
+	// The same guard has issued the ticket, so it exists.
+	if state == postgres.NoFunction && statement == postgres.TakeChecked {
+		return "", fmt.Errorf("fencedlock: the guard for %s is outdated: upgrade the operator, or apply the output of `fencedlock guard print`. "+
+			"On MySQL, the database user needs EXECUTE on fencedlock.*: %w", name, err)
+	}
+	if state == postgres.NoSchema || state == postgres.NoFunction {
 		return "", fmt.Errorf("fencedlock: this database has no guard for %s: apply its WriteBoundary, and wait for GuardInstalled. %s: %w",
 			name, postgres.OffHint, err)
 	}

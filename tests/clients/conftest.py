@@ -9,7 +9,7 @@ from pathlib import Path
 import psycopg
 import pytest
 import servers
-from libraries import ALL, IS_BEFORE_92B3672, RELEASE, Libraries
+from libraries import ALL, Libraries
 from servers import boundary
 from session import (
     IMPATIENT,
@@ -26,7 +26,6 @@ from session import (
     MySqlRun,
     Run,
     Session,
-    integrations,
 )
 
 
@@ -34,12 +33,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "core_without_variations: a long scenario, which `make test-clients-core` does not vary")
     config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients-core` runs it")
     config.addinivalue_line("markers", "everywhere: `make test-clients` runs it with each single variation of README.md")
-    config.addinivalue_line("markers", "since_92b3672: the libraries of earlier releases lack the feature")
-    config.addinivalue_line("markers", "before_92b3672: it runs only with the libraries of earlier releases")
-    config.addinivalue_line("markers", "unreleased: no release has the feature")
-    config.addinivalue_line("markers", "released: it runs only with released libraries")
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
-    config.addinivalue_line("markers", "since_812825b: the libraries of earlier releases lack the feature")
     config.addinivalue_line("markers", "slow: it runs only with CLIENTS_ALL")
     config.addinivalue_line("markers", "on_mysql: it uses MySQL, although it is not in test_mysql.py")
 
@@ -54,14 +48,6 @@ def is_selected(item: pytest.Item) -> bool:
     access, route, is_checked = parameter(item, "access"), parameter(item, "route"), parameter(item, "guard") == "checked"
     if (is_checked and "triggers" in marks) or (route == "pgbouncer" and access in MYSQL_LANGUAGES):
         return False
-    if ("since_92b3672" if IS_BEFORE_92B3672 else "before_92b3672") in marks:
-        return False
-    if ("unreleased" if RELEASE else "released") in marks:
-        return False
-    if RELEASE == "5c6c9cb" and ("since_812825b" in marks or access not in (None, *integrations("in_5c6c9cb"))):
-        return False
-    if IS_BEFORE_92B3672:
-        return "slow" not in marks
     if ALL or "slow" in marks:
         return ALL
     named = {name for mark in item.iter_markers("parametrize") for name in ("access", "route", "guard") if name in mark.args[0]}

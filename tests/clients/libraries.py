@@ -15,9 +15,8 @@ from typing import IO
 
 from servers import CLIENTS, ROOT, process, run
 
-# The commit of a release, if its libraries and workers are to run against the current guards.
+# The commit of the last release, if its libraries and workers are to run against the current guards.
 RELEASE = os.environ.get("CLIENTS_RELEASE")
-IS_BEFORE_92B3672 = RELEASE in ("5c6c9cb", "812825b")
 # Whether every integration runs every scenario.
 ALL = bool(os.environ.get("CLIENTS_ALL"))
 SOURCES = (Path(run(ROOT / "hack/setup/released-files.sh", RELEASE).strip()) if RELEASE else ROOT) / "clients"
@@ -37,8 +36,6 @@ class Language:
     mysql: tuple[str, ...] = ()
     # Integrations with a database that cannot be fenced, such as SQLite or H2.
     embedded: tuple[str, ...] = ()
-    # The integrations that release 5c6c9cb has. Later releases have all of them.
-    in_5c6c9cb: tuple[str, ...] = ()
     # The integrations that have the command `copy`.
     with_copy: tuple[str, ...] = ()
     # The values of LOCK in the command `hold`, apart from `ordered` and `several`.

@@ -44,7 +44,7 @@ WORKER_OF = LANGUAGES | MYSQL_LANGUAGES | EMBEDDED_LANGUAGES
 # The values of `access` for a test that runs on both servers.
 EVERY_SERVER = [*LANGUAGES, *(pytest.param(access, marks=pytest.mark.on_mysql) for access in MYSQL_LANGUAGES)]
 # The values of `guard` for a test that runs with and without triggers.
-EVERY_GUARD = ["triggers", pytest.param("checked", marks=pytest.mark.since_92b3672)]
+EVERY_GUARD = ["triggers", "checked"]
 
 
 def message(name: str, **values: str) -> str:
@@ -157,8 +157,8 @@ class Run:
         return nullcontext()
 
     @contextmanager
-    def without_checked_transactions(self, routines: tuple[str, ...] = ("take_checked", "enter")) -> Iterator[None]:
-        """Removes the routines that released guards lack."""
+    def without_routines(self, *routines: str) -> Iterator[None]:
+        """Removes routines of the guard."""
         with self.connect("postgres") as admin:
             admin.execute(";".join(f'alter function fencedlock."{name}" rename to "hidden_{name}"' for name in routines))
             try:
@@ -169,7 +169,7 @@ class Run:
 
     @contextmanager
     def _failing(self, name: str, parameters: str, text: str) -> Iterator[None]:
-        with self.without_checked_transactions((name,)), self.connect("postgres") as admin:
+        with self.without_routines(name), self.connect("postgres") as admin:
             admin.execute(f"""create function fencedlock."{name}"({parameters}) returns void language plpgsql as $$ begin raise '{text}'; end $$""")
             admin.execute(f'grant execute on function fencedlock."{name}" to shop')
             yield
@@ -255,7 +255,7 @@ class MySqlRun(Run):
             self.server.query("set global transaction isolation level repeatable read")
 
     @contextmanager
-    def without_checked_transactions(self, routines: tuple[str, ...] = ("take_checked", "enter")) -> Iterator[None]:
+    def without_routines(self, *routines: str) -> Iterator[None]:
         drop = ";".join(f"drop procedure if exists fencedlock.{name}" for name in routines)
         self.server.script(drop)
         try:
@@ -266,7 +266,7 @@ class MySqlRun(Run):
 
     @contextmanager
     def failing_enter(self, text: str) -> Iterator[None]:
-        with self.without_checked_transactions(("enter",)):
+        with self.without_routines("enter"):
             self.server.query(f"create procedure fencedlock.enter(claims blob) signal sqlstate '45000' set message_text = '{text}'")
             yield
 

@@ -10,13 +10,12 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from servers import eventually
 from session import EVERY_SERVER, MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, Run, Session, message
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
-pytestmark = pytest.mark.since_92b3672
 ON_MYSQL = [pytest.param(access, marks=pytest.mark.on_mysql) for access in MYSQL_LANGUAGES]
 
 
@@ -291,14 +290,22 @@ class TestOnMySql:
 
 @pytest.mark.everywhere
 @pytest.mark.parametrize("guard", ["triggers"])
-def test_a_released_guard_needs_neither_new_call(connect: Connect, run: Run) -> None:
-    worker, lease = connect(), "test/lease=7@pod-checked"
-    with run.without_checked_transactions():
-        worker.ok("begin")
-        claim = hold(worker, run)
-        worker.ok("exec", run.insert("key"))
-        worker.ok("end")
-        worker.ok("commit")
+@pytest.mark.skipif(RELEASE is not None, reason="the last release's libraries still use a guard that lacks take_checked")
+def test_an_outdated_guard_is_reported_and_the_lock_released(worker: Session, run: Run) -> None:
+    with run.without_routines("take_checked", "enter"):
+        error = worker.expect("error", "hold", "redis", REPORT, run.key)
+
+    assert message("outdated_guard", lock=REPORT) in error
+    assert not run.is_locked()
+
+
+@pytest.mark.everywhere
+@pytest.mark.parametrize("guard", ["triggers"])
+def test_the_claim_of_a_lease_needs_no_enter(worker: Session, run: Run) -> None:
+    """Its holder's name may end like a checked claim."""
+    lease = "test/lease=7@pod-checked"
+    with run.without_routines("enter"):
         worker.ok("claim", encode(lease))
         worker.ok("exec", run.insert("lease"))
-    assert run.rows() == [("key", claim), ("lease", lease)]
+
+    assert run.rows() == [("lease", lease)]

@@ -11,7 +11,6 @@ from test_checked import ON_MYSQL, assert_a_take_waits_for_the_commit, notes
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
-pytestmark = [pytest.mark.unreleased, pytest.mark.since_92b3672]
 MAX_STATEMENTS = 16
 # The integrations that need more, each with its own limit. That limit also applies to the oldest version of its driver.
 MORE_STATEMENTS: dict[str, int] = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 46, "sqlalchemy-pymysql": 46, "sql-mysql": 19}
@@ -108,7 +107,7 @@ def test_a_warm_connection_checks_both_of_two_nested_holds(warm: Session, run: R
 @pytest.mark.parametrize("route", ["direct"])
 def test_a_purge_fails_at_most_one_transaction_of_a_connection(warm: Session, run: Run, is_in_transaction: bool) -> None:
     hold(warm, run)
-    with run.without_checked_transactions((LOCK_ENTER,)):
+    with run.without_routines(LOCK_ENTER):
         has_begun = is_in_transaction and warm.attempt("begin")[0] == "ok"
         if has_begun or not is_in_transaction:
             assert warm.attempt("exec", run.insert("first"))[0] in ("ok", "error")

@@ -19,7 +19,7 @@ from session import EVERY_SERVER, PROTOCOL, REPORT, WORKER_OF, MySqlRun, Run, Se
 from test_protocol import encode
 from test_scenarios import Connect
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.parametrize("route", ["direct"])]
+pytestmark = pytest.mark.parametrize("route", ["direct"])
 
 
 @dataclass(frozen=True)
@@ -207,25 +207,30 @@ def differences(connect: Connect, run: Run, lock: str) -> dict[str, str]:
 
 
 @pytest.mark.core
-@pytest.mark.unreleased
 def test_a_hold_gives_the_results_of_the_plain_lock(connect: Connect, run: Run) -> None:
     assert differences(connect, run, REPORT) == {}
 
 
-@pytest.mark.released
 @pytest.mark.parametrize("guard", ["checked"])
-def test_the_released_libraries_differ(connect: Connect, run: Run) -> None:
-    """The defect twin: they refuse a follow-up, keep the key of a transaction that has only read, and reject its second hold."""
-    with pytest.MonkeyPatch.context() as patch:
-        # Go and Node would wait for their own transaction, for as long as the guard's patience.
-        patch.delitem(PROGRAMS, "one key held twice")
-        found = differences(connect, run, REPORT)
+def test_a_hold_with_defects_differs(connect: Connect, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The defect twin: a task keeps its claim after the hold, and a read keeps the key until its transaction ends."""
+    healthy = Player.commands
+
+    def with_defects(player: Player, note: str) -> dict[str, tuple[str, ...]]:
+        locking_read = f"select concat('', count(*)) from (select 1 from items where run = '{run.key}' for update) locked"
+        defects = {"spawn": ("propagate", run.insert(note)), "read": ("query", locking_read)}
+        return healthy(player, note) | (defects if player.lock else {})
+
+    monkeypatch.setattr(Player, "commands", with_defects)
+    for name in PROGRAMS.keys() - {"a background task", "an outer transaction that reads"}:
+        monkeypatch.delitem(PROGRAMS, name)
+
+    found = differences(connect, run, REPORT)
     assert "join: lost" in found["a background task"]
     assert "has_successor_waited=True" in found["an outer transaction that reads"]
 
 
 @pytest.mark.everywhere
-@pytest.mark.unreleased
 @pytest.mark.parametrize("guard", ["checked"])
 def test_fencing_off_gives_the_results_of_the_plain_lock(connect: Connect, run: Run, access: str, off_port: Callable[[str], int]) -> None:
     assert differences(functools.partial(connect, port=off_port(WORKER_OF[access])), run, "test/unguarded") == {}
@@ -233,7 +238,6 @@ def test_fencing_off_gives_the_results_of_the_plain_lock(connect: Connect, run: 
 
 @pytest.mark.core
 @pytest.mark.core_without_variations
-@pytest.mark.unreleased
 def test_no_work_of_a_lost_hold_lands(connect: Connect, run: Run) -> None:
     landed = {
         f"{name}, lost before step {point}": notes
@@ -245,7 +249,6 @@ def test_no_work_of_a_lost_hold_lands(connect: Connect, run: Run) -> None:
 
 
 @pytest.mark.everywhere
-@pytest.mark.unreleased
 @pytest.mark.parametrize("guard", ["checked"])
 def test_only_a_statement_that_may_write_delays_a_successor(worker: Session, run: Run) -> None:
     def is_read(sql: str) -> bool:
@@ -262,7 +265,6 @@ def test_only_a_statement_that_may_write_delays_a_successor(worker: Session, run
 
 
 @pytest.mark.core
-@pytest.mark.unreleased
 @pytest.mark.parametrize("guard", ["checked"])
 def test_a_former_owner_cannot_commit_a_transaction_that_has_only_read(worker: Session, run: Run) -> None:
     worker.ok("hold", "redis", REPORT, run.key)
@@ -280,7 +282,6 @@ def test_a_former_owner_cannot_commit_a_transaction_that_has_only_read(worker: S
 
 
 @pytest.mark.everywhere
-@pytest.mark.unreleased
 def test_a_lost_hold_logs_that_at_its_end(connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path) -> None:
     log = tmp_path / "log"
     with log.open("w") as file, libraries.worker(WORKER_OF[access], {"REDIS_PORTS": str(redis_ports[0])}, file) as port:

@@ -12,8 +12,6 @@ from libraries import WORKERS, Libraries
 from session import Run
 from test_examples import PRICE, Django, copy_example
 
-pytestmark = pytest.mark.unreleased
-
 
 @pytest.fixture
 def guard() -> str:

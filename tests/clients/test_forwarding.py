@@ -11,7 +11,6 @@ from test_protocol import encode
 from test_python import run_program
 from test_scenarios import Connect, hold
 
-pytestmark = pytest.mark.unreleased
 direct = pytest.mark.parametrize("route", ["direct"])
 checked = pytest.mark.parametrize("guard", ["checked"])
 PROBLEMS = ["missing", "more than one line", "of another lock", "incomplete"]

@@ -11,7 +11,7 @@ from languages import go, go_oldest
 from libraries import Libraries
 from session import EVERY_GUARD, REPORT, MySqlRun, Run, Session, message
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.parametrize("route", ["direct"])]
+pytestmark = pytest.mark.parametrize("route", ["direct"])
 # The first words of the names of each integration's tests.
 GROUPS = {"pgx": "Any|Pgx|Locks", "sql": "Any|Stdlib", "sql-pq": "Any|Pq", "sql-mysql": "Any|MySQL"}
 CHECKED_GROUPS = {

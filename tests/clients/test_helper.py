@@ -4,7 +4,7 @@ import pytest
 from session import EVERY_SERVER, IMPATIENT, REPORT, Run, Session, message
 from test_scenarios import hold
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.parametrize("route", ["direct"])]
+pytestmark = pytest.mark.parametrize("route", ["direct"])
 LOSS = message("simulated_loss", lock=REPORT)
 
 

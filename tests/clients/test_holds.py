@@ -8,7 +8,7 @@ from servers import eventually
 from session import EVERY_GUARD, EVERY_SERVER, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session, message
 from test_scenarios import Connect, hold
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.parametrize("route", ["direct"])]
+pytestmark = pytest.mark.parametrize("route", ["direct"])
 
 
 @pytest.mark.parametrize("access", EVERY_SERVER)

@@ -6,19 +6,15 @@ from collections.abc import Callable
 from contextlib import closing
 
 import pytest
-from libraries import IS_BEFORE_92B3672, WORKERS, Libraries
+from libraries import WORKERS, Libraries
 from session import EVERY_GUARD, WORKER_OF, MySqlRun, Run, Session
 
-pytestmark = pytest.mark.since_92b3672
 # It needs a process that has not logged the warning yet.
 WARNING = "LockCases.inANewProcessTheWarningWaitsForTheFlush"
 
 
 def cases(*classes: str) -> list[str]:
     """The cases of the worker under test, which may be that of a release."""
-    if IS_BEFORE_92B3672:
-        return []
-
     sources = {name: (WORKERS / f"java/{name}.java").read_text() for name in classes}
     found = [f"{name}.{method}" for name, source in sources.items() for method in re.findall(r"^    public void (\w+)\(\)", source, re.MULTILINE)]
     return [case for case in found if case != WARNING]

@@ -22,7 +22,6 @@ from session import EVERY_GUARD, LANGUAGES, MAIN, Run, Session, message
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
-pytestmark = pytest.mark.unreleased
 direct = pytest.mark.parametrize("route", ["direct"])
 checked = pytest.mark.parametrize("guard", ["checked"])
 

@@ -13,7 +13,7 @@ from servers import Postgres, eventually
 from session import EVERY_SERVER, OBSERVED, REPORT, TESTED, WORKER_OF, MySqlRun, Run, Session, message
 from test_scenarios import Connect
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.unreleased, pytest.mark.parametrize("route", ["direct"])]
+pytestmark = pytest.mark.parametrize("route", ["direct"])
 
 UNGUARDED = "test/unguarded"
 # These libraries cannot tell whose transaction is open.

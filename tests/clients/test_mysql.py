@@ -8,15 +8,12 @@ from contextlib import ExitStack, closing
 import pymysql
 import pytest
 import test_scenarios as shared
-from libraries import IS_BEFORE_92B3672, RELEASE, Libraries
+from libraries import Libraries
 from servers import MySql, eventually
 from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session
 from test_scenarios import Connect, hold
 
 each_language = pytest.mark.parametrize("access", MYSQL_MAIN)
-
-# The libraries of 5c6c9cb have no error of their own for it.
-STALE_SNAPSHOT = "lost" if RELEASE == "5c6c9cb" else "stale-snapshot"
 
 
 @pytest.fixture(params=MYSQL_LANGUAGES)
@@ -73,7 +70,6 @@ test_a_prepared_statement_carries_the_claim_of_each_execution = shared.test_a_pr
 test_a_propagated_task_keeps_the_claim_after_the_hold = shared.test_a_propagated_task_keeps_the_claim_after_the_hold
 test_a_task_that_holds_the_key_later_acquires_the_lock_itself = shared.test_a_task_that_holds_the_key_later_acquires_the_lock_itself
 test_a_task_cannot_renew_the_claim_of_a_running_hold = shared.test_a_task_cannot_renew_the_claim_of_a_running_hold
-test_a_released_library_gets_no_key_that_it_would_not_check = shared.test_a_released_library_gets_no_key_that_it_would_not_check
 
 
 def unguarded_insert(run: MySqlRun) -> str:
@@ -199,9 +195,9 @@ def increment_as_previous_owner(run: MySqlRun, claim: str) -> None:
 
 
 def assert_refused_for_its_snapshot(worker: Session, *command: str) -> None:
-    message = worker.expect(STALE_SNAPSHOT, *command)
+    message = worker.expect("stale-snapshot", *command)
     assert "snapshot is older" in message
-    assert STALE_SNAPSHOT == "lost" or "begin the transaction inside the hold, or use READ COMMITTED" in message
+    assert "begin the transaction inside the hold, or use READ COMMITTED" in message
 
 
 @pytest.mark.core
@@ -237,7 +233,6 @@ def test_read_committed_allows_a_read_before_the_hold(worker: Session, run: MySq
     assert read_counter(worker, run) == 2
 
 
-@pytest.mark.skipif(IS_BEFORE_92B3672, reason="those libraries mark no claim as fresh")
 @pytest.mark.parametrize("order", [("hold", "begin"), ("begin", "hold")], ids=" then ".join)
 def test_a_write_starts_no_snapshot(connect: Connect, run: MySqlRun, mysql: MySql, order: tuple[str, str]) -> None:
     worker = connect()
@@ -269,7 +264,6 @@ def test_a_take_leaves_no_snapshot_on_its_connection(connect: Connect, run: MySq
 
 
 @pytest.mark.parametrize("access", ["sqlalchemy-pymysql", "jdbc-mariadb", "sql-mysql"])
-@pytest.mark.skipif(RELEASE == "5c6c9cb", reason="its workers cannot receive a claim while they run")
 @pytest.mark.triggers
 def test_a_snapshot_from_before_a_grant_loses_no_update(worker: Session, run: MySqlRun, access: str, mysql: MySql) -> None:
     epoch = mysql.epoch(LEADER) + 2
@@ -290,7 +284,6 @@ def test_a_snapshot_from_before_a_grant_loses_no_update(worker: Session, run: My
 
 
 @pytest.mark.parametrize("access", ["pymysql", "sql-mysql"])
-@pytest.mark.skipif(RELEASE == "5c6c9cb", reason="its workers cannot receive a claim while they run")
 @pytest.mark.triggers
 def test_a_snapshot_that_sql_text_began_is_refused(connect: Connect, run: MySqlRun) -> None:
     worker = connect(single=True)

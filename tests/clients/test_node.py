@@ -11,7 +11,6 @@ from libraries import packaged
 from servers import CLIENTS, TIMEOUT, Postgres, run
 from session import EVERY_GUARD
 
-pytestmark = pytest.mark.since_92b3672
 slow, on_mysql = pytest.mark.slow, pytest.mark.on_mysql
 
 

@@ -12,7 +12,6 @@ from libraries import Libraries
 from servers import ROOT, MySql, Postgres, eventually
 from session import EMBEDDED_LANGUAGES, EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, PROTOCOL, REPORT, WORKER_OF, Run, Session, message
 
-pytestmark = pytest.mark.since_812825b
 OFF = {"FENCEDLOCK_FENCING": "off"}
 # The database NAME has a guard for the lock test/NAME, which admits writes without a claim.
 MODES = {"enforced": "Enforce", "observed": "Observe", "opened": "Enforce", "disguised": "Enforce"}
@@ -168,7 +167,6 @@ def test_a_former_owner_writes_if_the_check_misses_the_guard(open_off: Open, run
     assert count(current, run) == 1
 
 
-@pytest.mark.since_92b3672
 @pytest.mark.parametrize(("guard", "route"), [("checked", "direct")])
 def test_a_guard_without_triggers_fails_the_hold(connect: Open, run: Run, access: str, off_worker: Callable[[str], int]) -> None:
     worker = connect(port=off_worker(WORKER_OF[access]))
@@ -230,15 +228,22 @@ def check_statements(server: str) -> list[str]:
     return ["\n".join(lines).replace("$1", "%s").replace("?", "%s") for lines in PROTOCOL["may_skip_fence"][server]]
 
 
+def oldest_stored_keys() -> Path:
+    """The folder of the oldest release that has stored guards with keys."""
+    compat = ROOT / "tests/compat"
+    folders = [compat / commit for commit in (compat / "releases.txt").read_text().split()]
+    return next(folder for folder in folders if (folder / "demo/mariadb.sql").exists())
+
+
 def test_the_check_recognises_the_released_guards_of_postgres(postgres: Postgres) -> None:
-    release = ROOT / "tests/compat/5c6c9cb"
+    release = oldest_stored_keys()
     postgres.create("released")
     servers.run("psql", "-v", "ON_ERROR_STOP=1", "-f", release / "roles.sql", "-f", release / "database.sql", postgres.url("released", "postgres"))
     (statement,) = check_statements("postgres")
 
     def answers() -> list[bool]:
         with postgres.connect("released") as stranger:
-            return [stranger.execute(statement, [f"team-5c6c9cb/{lock}"]).fetchone()[0] for lock in ["import", "report", "missing"]]
+            return [stranger.execute(statement, [f"team-{release.name}/{lock}"]).fetchone()[0] for lock in ["import", "report", "missing"]]
 
     assert answers() == [False, True, True], "only the first lock's guard is in mode Enforce"
     postgres.open_copy("released")
@@ -247,7 +252,7 @@ def test_the_check_recognises_the_released_guards_of_postgres(postgres: Postgres
 
 @pytest.mark.slow
 def test_the_check_recognises_the_released_guard_of_mariadb(directory: Path) -> None:
-    release = ROOT / "tests/compat/5c6c9cb/demo"
+    release = oldest_stored_keys() / "demo"
     (directory / "released").mkdir()
     with servers.mysql(directory / "released") as server:
         server.script("create user stock; create user web")

@@ -5,7 +5,7 @@ import test_drivers
 import test_locks
 from session import Run, Session
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.slow, pytest.mark.parametrize("access", ["jdk8", "jdk11"])]
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("access", ["jdk8", "jdk11"])]
 
 
 @pytest.mark.parametrize("lock", ["shedlock", "redis"])

@@ -5,7 +5,7 @@ from libraries import Libraries, languages
 from session import EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, PROTOCOL, REPORT, Run, Session, message
 from test_scenarios import Connect, hold
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.everywhere, pytest.mark.parametrize("route", ["direct"])]
+pytestmark = [pytest.mark.everywhere, pytest.mark.parametrize("route", ["direct"])]
 
 
 @pytest.fixture(params=EVERY_SERVER)

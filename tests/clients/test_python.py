@@ -13,8 +13,6 @@ from languages.python import drivers
 from libraries import Libraries
 from servers import Postgres
 
-pytestmark = pytest.mark.since_92b3672
-
 
 def run_program(program: str, libraries: Libraries, **settings: object) -> None:
     inherited = {name: value for name, value in os.environ.items() if name != "FENCEDLOCK_FENCING"}
@@ -33,7 +31,7 @@ def test_program(program: str, libraries: Libraries, postgres: Postgres) -> None
     [
         *((program, "triggers") for program in ["lock_forms", "late_writes", "explicit_check", "no_harm"]),
         *((program, "checked") for program in ["late_writes", "explicit_check", "checked_transactions"]),
-        pytest.param("ordinary_code", "checked", marks=pytest.mark.unreleased),
+        ("ordinary_code", "checked"),
     ],
 )
 def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureRequest, libraries: Libraries, redis_ports: list[int]) -> None:

@@ -8,12 +8,11 @@ from pathlib import Path
 
 import pytest
 from languages.ruby import gem_path
-from libraries import WORKERS
+from libraries import RELEASE, WORKERS
 from servers import ROOT, TIMEOUT, MySql, Postgres, run
 
 RailsTest = Callable[..., None]
 FILES = {"triggers": "fenced check", "checked": "fenced check checked"}
-pytestmark = pytest.mark.since_92b3672
 
 
 def mysql_url(mysql: MySql, user: str = "shop") -> str:
@@ -23,7 +22,9 @@ def mysql_url(mysql: MySql, user: str = "shop") -> str:
 @pytest.fixture
 def rails_test(directory: Path, tmp_path: Path, guard: str) -> RailsTest:
     application = shutil.copytree(WORKERS / "ruby/app", tmp_path / "app")
-    shutil.copy(ROOT / "examples/recipes/fence.rb", application)
+    if RELEASE:
+        # The last release's tests also run its recipe, of which users may have a copy.
+        (application / "fence.rb").write_text(run("git", "show", f"{RELEASE}:examples/recipes/fence.rb", cwd=ROOT))
 
     def run_files(names: str, rails_env: str, url: str, unguarded_url: str = "") -> None:
         inherited = {variable: value for variable, value in os.environ.items() if variable not in ("FENCEDLOCK_FENCING", "DATABASE_URL")}

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from libraries import RELEASE, Libraries, languages
+from libraries import Libraries, languages
 from session import EVERY_GUARD, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session
 
 Connect = Callable[..., Session]
@@ -178,7 +178,6 @@ def hold_two_keys(worker: Session, run: Run, statement: str, is_taken_over: bool
 
 
 @pytest.mark.everywhere
-@pytest.mark.since_812825b
 @direct
 @pytest.mark.triggers
 def test_a_commit_carries_the_claims_of_all_its_holds(worker: Session, run: Run, access: str) -> None:
@@ -191,7 +190,6 @@ def test_a_commit_carries_the_claims_of_all_its_holds(worker: Session, run: Run,
     assert [set(claim.split("\n")) for _, claim in run.rows()] == [claims], "and none of the earlier transaction"
 
 
-@pytest.mark.since_812825b
 @pytest.mark.triggers
 def test_a_late_flush_carries_the_claims_of_all_its_holds(worker: Session, run: Run) -> None:
     hold_two_keys(worker, run, "select 1", is_taken_over=True)
@@ -199,7 +197,6 @@ def test_a_late_flush_carries_the_claims_of_all_its_holds(worker: Session, run: 
 
 
 @direct
-@pytest.mark.since_812825b
 @pytest.mark.parametrize(
     ("access", "setting"),
     [
@@ -220,7 +217,6 @@ def test_a_hold_that_begins_with_a_setting_adds_its_claim(worker: Session, run: 
 
 
 @direct
-@pytest.mark.since_812825b
 @pytest.mark.parametrize("access", ["jdbc"])
 @pytest.mark.triggers
 def test_a_late_copy_carries_the_claims_of_all_its_holds(worker: Session, run: Run) -> None:
@@ -231,7 +227,6 @@ def test_a_late_copy_carries_the_claims_of_all_its_holds(worker: Session, run: R
 
 
 @direct
-@pytest.mark.since_812825b
 @pytest.mark.parametrize("access", ["jdbc"])
 @pytest.mark.triggers
 def test_a_commit_in_sql_text_ends_the_claims_of_all_holds(worker: Session, run: Run) -> None:
@@ -241,7 +236,6 @@ def test_a_commit_in_sql_text_ends_the_claims_of_all_holds(worker: Session, run:
 
 
 @direct
-@pytest.mark.since_812825b
 def test_a_hold_after_another_can_set_its_isolation_level(connect: Connect, run: Run) -> None:
     worker = connect(single=True)
     for _ in range(2):
@@ -269,8 +263,7 @@ def stall_in_a_request(worker: Session, run: Run, lock: str = "redis") -> None:
 @direct
 def test_a_failed_release_fails_the_open_transaction(worker: Session, run: Run) -> None:
     stall_in_a_request(worker, run)
-    # The libraries of that release are a defect twin: they only log the failure.
-    assert [note for note, _ in run.rows()] == (["stale"] if RELEASE == "5c6c9cb" else [])
+    assert run.rows() == []
 
     claim = hold(worker, run)
     worker.ok("begin")
@@ -341,7 +334,7 @@ def test_a_propagated_task_keeps_the_claim_after_the_hold(worker: Session, run: 
     claim = hold(worker, run)
     worker.ok("spawn", run.insert("task"))
     worker.ok("join")
-    worker.ok("spawn" if RELEASE else "propagate", run.insert("late"))
+    worker.ok("propagate", run.insert("late"))
     worker.ok("end")
     hold(worker, run)
     worker.lost("join")
@@ -389,7 +382,6 @@ def test_sql_that_would_drop_the_claim_is_rejected(worker: Session, run: Run, ac
 
 
 @direct
-@pytest.mark.skipif(RELEASE == "5c6c9cb", reason="that release takes quoted text for statements")
 def test_quoted_text_is_not_transaction_control(worker: Session, run: Run) -> None:
     claim = hold(worker, run)
     quoted = [
@@ -473,15 +465,6 @@ def test_an_ordered_token_fences_its_predecessor(connect: Connect, run: Run) -> 
     first.lost("exec", run.insert("stale"))
     second.ok("exec", run.insert("after"))
     assert run.rows() == [("before", former), ("after", current)]
-
-
-@pytest.mark.core
-@pytest.mark.before_92b3672
-@direct
-@pytest.mark.parametrize("guard", ["checked"])
-def test_a_released_library_gets_no_key_that_it_would_not_check(worker: Session, run: Run) -> None:
-    assert "upgrade" in worker.expect("error", "hold", "redis", REPORT, run.key)
-    assert not run.is_locked()
 
 
 @direct

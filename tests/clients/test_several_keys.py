@@ -7,7 +7,7 @@ from servers import eventually
 from session import MAIN, MYSQL_MAIN, REPORT, Run, Session
 from test_scenarios import hold
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.parametrize("route", ["direct"])]
+pytestmark = pytest.mark.parametrize("route", ["direct"])
 
 
 @pytest.fixture

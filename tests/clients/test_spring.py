@@ -12,7 +12,7 @@ from libraries import Libraries
 from servers import Postgres
 from session import LANGUAGES, REPORT, Run, Session
 
-pytestmark = [pytest.mark.since_92b3672, pytest.mark.parametrize("access", [access for access in LANGUAGES if access.startswith("boot")])]
+pytestmark = pytest.mark.parametrize("access", [access for access in LANGUAGES if access.startswith("boot")])
 each_lock = pytest.mark.parametrize("lock", ["shedlock", "redis", "registry"])
 STARTER = "dev.fencedlock.spring.FencedLockAutoConfiguration"
 
@@ -165,7 +165,6 @@ def test_the_variable_overrides_the_property_unless_it_is_empty(
         start("fencedlock.fencing: off", database="postgres", port=port).expect(outcome, "hold", "redis", REPORT, run.key)
 
 
-@pytest.mark.unreleased
 def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session], checked_database: psycopg.Connection, redis_ports: list[int]) -> None:
     """A successor takes the key as soon as the hold has ended. One test has all programs, because JPA starts slowly."""
     worker = start("spring.profiles.active: everything", "spring.flyway.enabled: false", "spring.liquibase.enabled: false", database="checked")
@@ -228,7 +227,6 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
     assert play("hold async end async-join", is_lost=True) == (False, ["async-join"], ["first"])
 
 
-@pytest.mark.unreleased
 def test_a_shedlock_task_can_opt_out(start: Callable[..., Session], run: Run) -> None:
     worker = start(f"fencedlock.unfenced-tasks: [cleanup, '{run.key}']")
     worker.ok("hold", "shedlock", REPORT, run.key)

@@ -11,7 +11,6 @@ from libraries import ALL, languages
 from session import LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, REPORT, WORKER_OF, Run, Session
 from test_scenarios import Connect
 
-pytestmark = pytest.mark.since_92b3672
 FORMER_OWNERS = 4
 STALE_WRITES = 1000 if ALL else 64
 

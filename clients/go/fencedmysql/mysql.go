@@ -23,7 +23,6 @@ import (
 var procedures = map[string]string{
 	postgres.Ticket:      "call fencedlock.ticket(?)",
 	postgres.TakeChecked: "call fencedlock.take_checked(?, ?, ?)",
-	postgres.TakeKey:     "call fencedlock.take_key(?, ?, ?)",
 	postgres.ExtendKey:   "call fencedlock.extend_key(?, ?)",
 	postgres.ClaimState:  "call fencedlock.claim_state(?, ?)",
 }

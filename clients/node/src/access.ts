@@ -6,7 +6,7 @@ import { FencingError } from "./errors";
 export type Run = (sql: string) => PromiseLike<unknown>;
 
 /** The guard's functions. */
-export type Routine = "ticket" | "take_checked" | "take_key" | "extend_key" | "claim_state" | "floor" | "take";
+export type Routine = "ticket" | "take_checked" | "extend_key" | "claim_state" | "floor" | "take";
 
 export interface DatabaseAccess {
   /** True if the application's queries do not carry the claims by themselves. */

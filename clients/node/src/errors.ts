@@ -84,7 +84,7 @@ export function isLostOwnership(error: unknown): boolean {
 export function translate<E>(error: E): E | LostOwnership {
   const refusal = findError(error, isRefusal);
   if (refusal === undefined || error instanceof LostOwnership) return error;
-  // Released guards of MySQL distinguish this refusal only by their message.
+  // The guards of MySQL distinguish this refusal only by their message.
   return refusal.message?.includes("snapshot is older") ? staleSnapshot(refusal.message, error) : new LostOwnership(refusal.message, { cause: error });
 }
 

@@ -4,7 +4,6 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { DatabaseAccess, Routine } from "./access";
 import { FencingError, sqlstate } from "./errors";
-import { callsEnter } from "./install";
 import type { Held } from "./locks";
 
 const FENCE_MOVED = "FL004";
@@ -47,21 +46,11 @@ export class Protocol {
   private async takeKeys(name: string, ticket: string, keys: readonly string[]): Promise<string[] | undefined> {
     const claims = [];
     for (const key of keys) {
-      const claim = await this.takeKey(name, ticket, key);
+      const claim = await this.tryTake("take_checked", name, ticket, key);
       if (claim === undefined) return undefined;
       claims.push(claim);
     }
     return claims;
-  }
-
-  /** Released guards have only `take_key`, which a guard without triggers refuses. */
-  private async takeKey(name: string, ticket: string, key: string): Promise<string | undefined> {
-    try {
-      if (this.access.needsCheck || callsEnter()) return await this.tryTake("take_checked", name, ticket, key);
-    } catch (error) {
-      if (!this.access.isMissingRoutine((error as Error).cause)) throw error;
-    }
-    return this.tryTake("take_key", name, ticket, key);
   }
 
   private async call(routine: Routine, name: string, ...values: string[]): Promise<string> {
@@ -69,10 +58,7 @@ export class Protocol {
       return await this.access.call(routine, [name, ...values]);
     } catch (error) {
       if (!this.access.isMissingRoutine(error)) throw error;
-      throw new FencingError(
-        `this database has no guard for ${name}: apply its WriteBoundary, and wait for GuardInstalled. For tests and development, set FENCEDLOCK_FENCING=off`,
-        { cause: error },
-      );
+      throw new FencingError(missingRoutine(routine, name), { cause: error });
     }
   }
 
@@ -84,4 +70,12 @@ export class Protocol {
       throw error;
     }
   }
+}
+
+function missingRoutine(routine: Routine, name: string): string {
+  // The same guard has issued the ticket, so it exists.
+  if (routine === "take_checked") {
+    return `the guard for ${name} is outdated: upgrade the operator, or apply the output of \`fencedlock guard print\`. On MySQL, the database user needs EXECUTE on fencedlock.*`;
+  }
+  return `this database has no guard for ${name}: apply its WriteBoundary, and wait for GuardInstalled. For tests and development, set FENCEDLOCK_FENCING=off`;
 }

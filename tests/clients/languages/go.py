@@ -3,12 +3,11 @@ import os
 import shutil
 from pathlib import Path
 
-from libraries import IS_BEFORE_92B3672, WORKERS, Language, Libraries, packaged
+from libraries import WORKERS, Language, Libraries, packaged
 from servers import run
 
 MODULE = "fencedlock.dev/clients/go"
 SETTINGS = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath '-gcflags=all=-l -dwarf=false'"}
-PQ = () if IS_BEFORE_92B3672 else ("sql-pq",)
 
 
 def require_library(module: Path, env: dict[str, str]) -> None:
@@ -36,10 +35,9 @@ def command(libraries: Libraries, tags: str = "") -> tuple[object, ...]:
 
 LANGUAGE = Language(
     command,
-    postgres=("pgx", "sql", *PQ),
+    postgres=("pgx", "sql", "sql-pq"),
     mysql=("sql-mysql",),
-    in_5c6c9cb=("pgx", "sql", "sql-mysql"),
-    with_copy=("pgx", *PQ),
+    with_copy=("pgx", "sql-pq"),
     locks=("redis", "row", "redlock"),
     can_attach=True,
 )

@@ -17,8 +17,7 @@ def command(libraries: Libraries, versions: str = "current") -> tuple[object, ..
     return "env", f"PYTHONPATH={path}", sys.executable, shutil.copy(WORKERS / "python/worker.py", libraries.directory)
 
 
-IN_5C6C9CB = ("psycopg", "psycopg-async", "django", "sqlalchemy", "sqlalchemy-async")
-POSTGRES = (*IN_5C6C9CB, "sqlalchemy-psycopg2", "sqlalchemy-asyncpg", "asyncpg")
+POSTGRES = ("psycopg", "psycopg-async", "django", "sqlalchemy", "sqlalchemy-async", "sqlalchemy-psycopg2", "sqlalchemy-asyncpg", "asyncpg")
 MYSQL = ("pymysql", "django-mysqlclient", "sqlalchemy-mysqlclient", "sqlalchemy-pymysql")
 EMBEDDED = ("django-sqlite", "sqlalchemy-sqlite", "sqlalchemy-aiosqlite")
-LANGUAGE = Language(command, postgres=POSTGRES, mysql=MYSQL, embedded=EMBEDDED, in_5c6c9cb=IN_5C6C9CB + MYSQL, with_copy=POSTGRES, can_attach=True)
+LANGUAGE = Language(command, postgres=POSTGRES, mysql=MYSQL, embedded=EMBEDDED, with_copy=POSTGRES, can_attach=True)

@@ -13,7 +13,6 @@ import (
 const (
 	Ticket      = "select fencedlock.ticket($1)::text"
 	TakeChecked = "select fencedlock.take_checked($1, $2::text::bigint, $3)"
-	TakeKey     = "select fencedlock.take_key($1, $2::text::bigint, $3)"
 	ExtendKey   = "select fencedlock.extend_key($1, $2)::text"
 	Floor       = "select fencedlock.floor($1)::text"
 	Take        = "select fencedlock.take($1, $2::text::bigint, $3, $4)"

@@ -140,9 +140,12 @@ class Fences:
             return ""
         try:
             claim = await self._take_checked(name, key, ticket)
-        except _NoGuard:
-            # A guard from before checked transactions.
-            claim = await self._try_take(_sql.TAKE_KEY, name, ticket, key)
+        except _NoGuard as error:
+            # The same guard has issued the ticket, so it exists.
+            raise FencingError(
+                f"the guard for {name} is outdated: upgrade the operator, or apply the output of `fencedlock guard print`. "
+                "On MySQL, the database user needs EXECUTE on fencedlock.*"
+            ) from error.__cause__
         if claim is None:
             raise Overtaken(f"another worker has taken the key of {name}, so the lock is acquired again")
         return claim

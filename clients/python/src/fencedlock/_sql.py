@@ -27,7 +27,6 @@ TAKE_CHECKED = "select fencedlock.take_checked(%s, %s, %s)"
 # Returns null if another take has one of the named locks.
 TAKE_UNLESS_CROSSED = """select (select fencedlock.take_checked(%s, %s, %s)
   where (select bool_and(pg_try_advisory_xact_lock(hashtextextended(pair, 0))) from unnest(string_to_array(%s, ',')) pair))"""
-TAKE_KEY = "select fencedlock.take_key(%s, %s, %s)"
 EXTEND_KEY = "select fencedlock.extend_key(%s, %s)"
 # A guard that does not know the setting extends the key instead, and refuses a lost claim.
 CLAIM_STATE = """with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (select fencedlock.extend_key(%s, %s) from asked)
@@ -58,7 +57,6 @@ MYSQL_CLEAR_CLAIM = "set @fencedlock_claim = null"
 MYSQL_CALLS = {
     TICKET: "call fencedlock.ticket(%s)",
     TAKE_CHECKED: "call fencedlock.take_checked(%s, %s, %s)",
-    TAKE_KEY: "call fencedlock.take_key(%s, %s, %s)",
     EXTEND_KEY: "call fencedlock.extend_key(%s, %s)",
     CLAIM_STATE: "call fencedlock.claim_state(%s, %s)",
 }

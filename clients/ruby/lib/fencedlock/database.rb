@@ -5,6 +5,8 @@ module Fencedlock
   class Database
     # They limit the connections that are opened because a pool is exhausted. Unlike a semaphore, a mutex is free again after a fork.
     SPARE_CONNECTIONS = Array.new(4) { Mutex.new }.freeze
+    OUTDATED_GUARD = 'the guard for %s is outdated: upgrade the operator, or apply the output of `fencedlock guard print`. ' \
+                     'On MySQL, the database user needs EXECUTE on fencedlock.*'
 
     def initialize(model)
       @model = model
@@ -13,9 +15,11 @@ module Fencedlock
 
     # Calls a function in a transaction of its own, and returns its value.
     def call(function, name, *arguments)
-      GuardErrors.translate { with_idle_session { |session| call_in(session, function, [name, *arguments]) } }
+      GuardErrors.translate { with_idle_session { |session| session.call(function, [name, *arguments]) } }
     rescue ActiveRecord::StatementInvalid => e
       raise unless GuardErrors.kind(e) == :no_guard
+      # The same guard has issued the ticket, so it exists.
+      raise Error, format(OUTDATED_GUARD, name) if %i[take_checked take_unless_crossed].include?(function)
 
       raise Error, "this database has no guard for #{name}: apply its WriteBoundary, and wait for GuardInstalled. #{Session::OFF_HINT}"
     end
@@ -118,15 +122,6 @@ module Fencedlock
       return report_transaction(error) if scope.claim.empty? || (scope.checked? && !scope.enforced?)
 
       raise error if with_idle_session { |session| session.key_locked?(scope) }
-    end
-
-    # A guard of an earlier release has only take_key.
-    def call_in(session, function, arguments)
-      session.call(function, arguments)
-    rescue ActiveRecord::StatementInvalid => e
-      raise unless %i[take_checked take_unless_crossed].include?(function) && GuardErrors.kind(e) == :no_guard
-
-      session.call(:take_key, arguments.first(3))
     end
 
     def with_session

@@ -3,7 +3,7 @@
 module Fencedlock
   # The part of MysqlSession that calls the guard's procedures.
   module MysqlCalls
-    FUNCTIONS = %i[ticket take_checked take_key extend_key claim_state].freeze
+    FUNCTIONS = %i[ticket take_checked extend_key claim_state].freeze
 
     def call(function, arguments)
       return take_unless_crossed(arguments.first(3), arguments.last.split(',')) if function == :take_unless_crossed

@@ -471,17 +471,6 @@ class FencedTest < ActiveSupport::TestCase
       connection.execute('alter table widened add n int default 2')
       assert_equal [[1, 2]], read.call
     end
-
-    # The recipe calls take_key.
-    if HAS_TRIGGERS
-      test 'the released recipe works beside the gem' do
-        require Rails.root.join('fence')
-        lock = Struct.new(:acquire, :release).new(true)
-        assert_raises(Fence::LostOwnership) { Fence.hold(REPORT, key, lock) { |fence| take_over && fence.transaction { create('stale') } } }
-        Fence.hold(REPORT, key, lock) { |fence| fence.transaction { create('held') } }
-        assert_match(/\A#{REPORT}=/, rows.to_h.fetch('held'))
-      end
-    end
   else
     test "the driver's own reconnect is rejected" do
       ArchivedItem.establish_connection(url: ENV.fetch('SHOP_URL'), reconnect: true)

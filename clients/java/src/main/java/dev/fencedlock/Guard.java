@@ -172,8 +172,9 @@ final class Guard {
                 if (!isMissing(error)) {
                     throw error;
                 }
-                // A guard from before checked transactions.
-                return call(connection, Postgres.TAKE_KEY, target.name, ticket, target.key);
+                // The same guard has issued the ticket, so it exists.
+                throw new SQLNonTransientException("the guard for " + target.name + " is outdated: upgrade the operator, or apply the output of "
+                    + "`fencedlock guard print`. On MySQL, the database user needs EXECUTE on fencedlock.*", error);
             }
         });
     }

@@ -43,8 +43,6 @@ final class MySql {
         switch (function) {
             case Postgres.TICKET:
                 return "call fencedlock.ticket(?)";
-            case Postgres.TAKE_KEY:
-                return "call fencedlock.take_key(?, ?, ?)";
             case Postgres.TAKE_CHECKED:
                 return "call fencedlock.take_checked(?, ?, ?)";
             case Postgres.EXTEND_KEY:

@@ -12,7 +12,6 @@ import java.util.regex.Pattern;
 final class Postgres {
     static final String READ_COMMITTED = "set transaction isolation level read committed";
     static final String TICKET = "select fencedlock.ticket(?)";
-    static final String TAKE_KEY = "select fencedlock.take_key(?, ?::bigint, ?)";
     static final String TAKE_CHECKED = "select fencedlock.take_checked(?, ?::bigint, ?)";
     /** Returns null if another take has one of the named locks. */
     static final String TAKE_UNLESS_CROSSED = "select (select fencedlock.take_checked(?, ?::bigint, ?) "
