@@ -1,11 +1,14 @@
-//! Checks that released names used in scripts, manifests and alerts still exist. Additions are allowed.
+//! Checks that the last release's names, which scripts and alerts use, still exist, and that the objects and files of
+//! every release can be read. Additions are allowed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     process::Command,
 };
 
-use fencedlock_testkit::stored::{self, assert_none_removed, versions};
+use fencedlock::api::{FencedLock, WriteBoundary};
+use fencedlock_testkit::stored::{self, assert_none_removed, last_release, versions};
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 type Names = BTreeSet<String>;
@@ -88,56 +91,55 @@ fn relied_on(command: &str, help: &str) -> Names {
 
 #[test]
 fn released_flags_values_variables_and_exit_codes_exist() {
-    for stored in versions() {
-        let mut before = Names::new();
-        let mut now = Names::new();
-        for block in format!("\n{}", stored.text("help.txt"))
-            .split("\n$ ")
-            .skip(1)
-        {
-            let (command, help) = block.split_once('\n').unwrap();
-            let args: Vec<_> = command.split(' ').skip(1).chain(["--help"]).collect();
-            before.extend(relied_on(command, help));
-            now.extend(relied_on(command, &fencedlock(&args)));
-        }
-        for known in [
-            "fencedlock ledger settle --attempt",
-            "fencedlock audit: exit code 2",
-            "fencedlock operator --listen $FENCEDLOCK_LISTEN",
-        ] {
-            assert!(
-                before.contains(known),
-                "the help was not parsed: {known} is not among {before:#?}"
-            );
-        }
-        assert_none_removed(
-            &stored,
-            "commands, flags, values, variables or exit codes",
-            before,
-            &now,
+    let stored = last_release();
+
+    let mut before = Names::new();
+    let mut now = Names::new();
+    for block in format!("\n{}", stored.text("help.txt"))
+        .split("\n$ ")
+        .skip(1)
+    {
+        let (command, help) = block.split_once('\n').unwrap();
+        let args: Vec<_> = command.split(' ').skip(1).chain(["--help"]).collect();
+        before.extend(relied_on(command, help));
+        now.extend(relied_on(command, &fencedlock(&args)));
+    }
+    for known in [
+        "fencedlock ledger settle --attempt",
+        "fencedlock audit: exit code 2",
+        "fencedlock operator --listen $FENCEDLOCK_LISTEN",
+    ] {
+        assert!(
+            before.contains(known),
+            "the help was not parsed: {known} is not among {before:#?}"
         );
     }
+    assert_none_removed(
+        &stored,
+        "commands, flags, values, variables or exit codes",
+        before,
+        &now,
+    );
 }
 
 #[test]
 fn released_rules_and_reasons_exist() {
-    for stored in versions() {
-        let rules = fencedlock(&["audit", "--explain"])
-            .lines()
-            .filter_map(|line| line.split(' ').next().map(str::to_owned))
-            .collect();
-        assert_none_removed(
-            &stored,
-            "rules of the audit",
-            stored.text("rules.txt").lines().map(str::to_owned),
-            &rules,
-        );
-        let reasons = stored.text("reasons.txt");
-        let known =
-            |reason: &&str| fencedlock_core::api::conditions::reason::known(reason).is_some();
-        let now = reasons.lines().filter(known).map(str::to_owned).collect();
-        assert_none_removed(&stored, "reasons", reasons.lines().map(str::to_owned), &now);
-    }
+    let stored = last_release();
+
+    let rules = fencedlock(&["audit", "--explain"])
+        .lines()
+        .filter_map(|line| line.split(' ').next().map(str::to_owned))
+        .collect();
+    assert_none_removed(
+        &stored,
+        "rules of the audit",
+        stored.text("rules.txt").lines().map(str::to_owned),
+        &rules,
+    );
+    let reasons = stored.text("reasons.txt");
+    let known = |reason: &&str| fencedlock_core::api::conditions::reason::known(reason).is_some();
+    let now = reasons.lines().filter(known).map(str::to_owned).collect();
+    assert_none_removed(&stored, "reasons", reasons.lines().map(str::to_owned), &now);
 }
 
 /// Collects every property of a JSON schema with its types, and every enum value. A narrowed type counts as
@@ -284,21 +286,25 @@ fn released_crd_fields_values_and_columns_exist() {
 
 #[test]
 fn released_json_output_fields_exist() {
-    for stored in versions() {
-        for file in ["audit.schema.json", "drill.schema.json"] {
-            let published = std::fs::read_to_string(format!(
-                "{}/docs/reference/{file}",
-                env!("CARGO_MANIFEST_DIR")
-            ))
-            .unwrap();
-            let [before, now] = [stored.text(file), published].map(|text| {
-                let schema = serde_json::from_str::<Value>(&text).unwrap();
-                let mut names = Names::new();
-                properties(&schema, &schema, "", &mut names);
-                names
-            });
-            assert_none_removed(&stored, &format!("fields of {file}"), before, &now);
-        }
+    let stored = last_release();
+
+    for file in [
+        "audit.schema.json",
+        "drill.schema.json",
+        "stall-drill.schema.json",
+    ] {
+        let published = std::fs::read_to_string(format!(
+            "{}/docs/reference/{file}",
+            env!("CARGO_MANIFEST_DIR")
+        ))
+        .unwrap();
+        let [before, now] = [stored.text(file), published].map(|text| {
+            let schema = serde_json::from_str::<Value>(&text).unwrap();
+            let mut names = Names::new();
+            properties(&schema, &schema, "", &mut names);
+            names
+        });
+        assert_none_removed(&stored, &format!("fields of {file}"), before, &now);
     }
 }
 
@@ -329,6 +335,59 @@ fn every_stored_lock_is_valid() {
             .collect();
         assert!(wrong.is_empty(), "{wrong:#?}");
     }
+}
+
+/// Collects the path of each value of `stored` that `written` lacks or has changed.
+fn lost_values(stored: &Value, written: Option<&Value>, at: &str, lost: &mut Vec<String>) {
+    match (stored, written) {
+        (Value::Object(fields), Some(Value::Object(written))) => {
+            for (name, value) in fields {
+                lost_values(value, written.get(name), &format!("{at}.{name}"), lost);
+            }
+        }
+        (Value::Array(items), Some(Value::Array(written))) if items.len() == written.len() => {
+            for (index, item) in items.iter().enumerate() {
+                lost_values(item, written.get(index), &format!("{at}[{index}]"), lost);
+            }
+        }
+        // An empty list means the same as none.
+        (Value::Array(items), None) if items.is_empty() => {}
+        _ if Some(stored) == written => {}
+        _ => lost.push(format!("{at}: {stored} became {written:?}")),
+    }
+}
+
+fn round_trip<T: Serialize + DeserializeOwned>(item: &Value) -> Value {
+    serde_json::to_value(serde_json::from_value::<T>(item.clone()).unwrap()).unwrap()
+}
+
+/// Otherwise a program that reads an object and replaces it would delete that field.
+#[test]
+fn no_stored_field_is_lost_in_the_rust_types() {
+    let mut lost = Vec::new();
+    for stored in versions() {
+        let files = ["locks.yaml", "demo/objects.yaml"]
+            .into_iter()
+            .filter(|file| stored.dir.join(file).exists());
+
+        let mut count = 0;
+        for item in files.flat_map(|file| stored.items(file)) {
+            let written = match item["kind"].as_str() {
+                Some("FencedLock") => round_trip::<FencedLock>(&item),
+                Some("WriteBoundary") => round_trip::<WriteBoundary>(&item),
+                _ => continue,
+            };
+            let at = format!(
+                "{} {} {}",
+                stored.version, item["kind"], item["metadata"]["name"]
+            );
+            lost_values(&item, Some(&written), &at, &mut lost);
+            count += 1;
+        }
+        assert!(count > 0, "{} has no locks", stored.version);
+    }
+
+    assert!(lost.is_empty(), "{lost:#?}");
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Upgrades clusters of earlier versions to the current chart and operator. No former owner is admitted at
 //! any point, each lock keeps its epoch and owner, and the next owner gets a higher epoch.
 
+mod commands;
 mod demo;
+mod installation;
 mod rollback;
 mod shared;
 
@@ -673,12 +675,14 @@ async fn upgrade(releases: Vec<StoredVersion>) {
                 .status,
             200
         );
-        assert_none_removed(
-            &stored,
-            "metrics",
-            series(&stored.text("metrics.txt")),
-            &series(&crate::serving::get(&operator, "/metrics").await.1),
-        );
+        if stored.version == last_release().version {
+            assert_none_removed(
+                &stored,
+                "metrics",
+                series(&stored.text("metrics.txt")),
+                &series(&crate::serving::get(&operator, "/metrics").await.1),
+            );
+        }
 
         // Each lock's next owner gets an epoch above all earlier ones, even if the lock was deleted.
         lab.declare("gone", "EfficiencyOnly").await;

@@ -34,9 +34,9 @@ commands() { # commands WORD...: the help of a command, and of those below it
 }
 commands > "$out/help.txt"
 "$program" audit --explain | awk 'NR > 1 && NF { print $1 }' > "$out/rules.txt"
-sed -nE 's/^ +[A-Z_]+ = "([A-Za-z]+)";$/\1/p' crates/core/src/api/conditions.rs > "$out/reasons.txt"
+sed -nE 's/^ +([A-Z][A-Za-z]+),$/\1/p' crates/core/src/api/reason.rs > "$out/reasons.txt"
+grep -qx ProofPending "$out/reasons.txt" || { echo "store: the reasons were not found in crates/core/src/api/reason.rs" >&2; exit 1; }
 cp docs/reference/*.schema.json "$out"
-hack/api/run.sh print > "$out/api.json"
 
 # A cluster with the chart, and a database.
 mkfifo "$work/in3" "$work/in4" "$work/ready3" "$work/ready4"
@@ -160,5 +160,10 @@ kubectl get fencedlocks,writeboundaries -o yaml > "$out/locks.yaml"
 kubectl get serviceaccounts,roles,rolebindings,pods,leases,configmaps -o yaml > "$out/objects.yaml"
 # Without psql's own commands, so that any client can run it.
 pg_dump --inserts "$version" | sed '/^\\/d' > "$out/database.sql"
+
+# Only the last release's names must keep working.
 grep -qx "$version" tests/compat/releases.txt || echo "$version" >> tests/compat/releases.txt
+grep -vx "$version" tests/compat/releases.txt | while read -r earlier; do
+  rm -f "tests/compat/$earlier"/{help.txt,metrics.txt,rules.txt,reasons.txt,*.schema.json}
+done
 du -sh "$out"

@@ -1,7 +1,7 @@
 //! Upgrades the stored demos with keys on shared tables in PostgreSQL and MariaDB, checked
-//! transactions, and a fenced ServiceAccount. See tests/compat/92b3672/demo/README.md.
+//! transactions, and a fenced ServiceAccount. See tests/compat/aee2f75/demo/README.md.
 
-use std::{collections::BTreeMap, fs};
+use std::{collections::BTreeMap, fs, sync::Arc};
 
 use fencedlock_core::api::Verdict;
 use fencedlock_lab::{Lab, admin, lease::acquired_at, plane::ControlPlane, requests::Requester};
@@ -17,10 +17,15 @@ use fencedlock_testkit::{
 };
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use tokio::sync::Mutex;
 
 use super::{RepeatedWrite, RestoredCluster, psql};
 
 const KEY: &str = "ü 1";
+const WRITE_ORDERS: &str = "update orders set id = id";
+const WRITE_STOCK: &str = "insert into depot.stock values ()";
+/// MariaDB can fail a write with this error while a trigger is replaced.
+const DEADLOCK: u16 = 1213;
 const FENCE_ROLE: &str = "fencedlock-writer.default.manager";
 const FENCE_ANNOTATION: &str = "fencedlock.dev/fence";
 
@@ -251,7 +256,7 @@ impl Demo {
     async fn write_orders(&self, claim: &str) -> String {
         sqlstate(
             &self.job().await,
-            &format!("set fencedlock.claim = '{claim}'; update orders set id = id"),
+            &format!("set fencedlock.claim = '{claim}'; {WRITE_ORDERS}"),
         )
         .await
     }
@@ -260,8 +265,27 @@ impl Demo {
         self.mariadb
             .claiming("stock", claim)
             .await
-            .code("insert into depot.stock values ()")
+            .code(WRITE_STOCK)
             .await
+    }
+
+    /// Repeats the writes of the key's former owners in both databases.
+    async fn keep_writing_as_former_owners(&self) -> RepeatedWrite {
+        let job = self.job().await;
+        let set_claim = format!("set fencedlock.claim = '{}'", self.claims["pg_old"]);
+        job.batch_execute(&set_claim).await.unwrap();
+        let stock = self.mariadb.claiming("stock", &self.claims["my_old"]).await;
+        let sessions = Arc::new((job, Mutex::new(stock)));
+
+        RepeatedWrite::start(move || {
+            let sessions = Arc::clone(&sessions);
+            async move {
+                let orders = sqlstate(&sessions.0, WRITE_ORDERS).await;
+                let stock = sessions.1.lock().await.code(WRITE_STOCK).await;
+                let is_refused = orders == "FL002" && [NOT_OWNER, DEADLOCK].contains(&stock);
+                (!is_refused).then(|| format!("PostgreSQL: {orders}, MariaDB: {stock}"))
+            }
+        })
     }
 
     async fn assert_databases_admit_only_stored_owners(&self, when: &str) {
@@ -386,6 +410,7 @@ async fn upgrade_and_take_over(stored: StoredVersion) {
         .await;
 
     let (refused, admitted) = (keep_writing(&former, false), keep_writing(&owner, true));
+    let in_databases = demo.keep_writing_as_former_owners().await;
     cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
     let operator = cluster.start_operator().await;
     let declared: Vec<_> = stored
@@ -401,6 +426,9 @@ async fn upgrade_and_take_over(stored: StoredVersion) {
     assert_eq!(declared.len(), 2 * locks, "each lock has one boundary");
     cluster.assert_reopened(&stored, &declared, &[]).await;
     demo.assert_databases_admit_only_stored_owners("after the upgrade")
+        .await;
+    in_databases
+        .assert_always_as_expected("the key's former owners")
         .await;
     admitted
         .assert_always_as_expected("the ServiceAccount's owner")
@@ -446,5 +474,10 @@ mod extended {
     #[tokio::test(flavor = "multi_thread")]
     async fn so_do_those_of_812825b() {
         upgrade_and_take_over(version("812825b")).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn so_do_those_of_92b3672() {
+        upgrade_and_take_over(version("92b3672")).await;
     }
 }
