@@ -3,8 +3,6 @@
 //! Start with [`FencedLock`]; a [`WriteBoundary`] describes a store that it protects. These types only hold
 //! data, which the operator and the audit evaluate. `kubectl explain` shows their doc comments.
 //!
-//! These types never gain a field or a variant. [`Extended`] has the fields that later versions added.
-//!
 //! # Example
 //!
 //! ```no_run
@@ -21,37 +19,22 @@
 //! ```
 
 pub use fencedlock_core::api::{
-    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatus, BoundaryStatusAdditions,
-    BoundaryType, BoundaryVerdict, CheckedTransactions, ClaimKind, ConditionalUpdate, Connection,
-    ConnectionSpec, ConnectionTls, Contract, Coordinator, Coverage, DRILL_ANNOTATION,
-    DeletionPolicy, Drill, DrillProbe, DurationError, EpochSource, ExemptFunction, ExemptRole,
-    ExemptUser, ExternalAdditions, ExternalBoundary, ExternalCoordinator, Fence, Fenced,
+    BoundaryStatus, BoundaryType, BoundaryVerdict, CheckedTransactions, ClaimKind,
+    ConditionalUpdate, Connection, ConnectionSpec, ConnectionTls, Contract, Coordinator, Coverage,
+    DRILL_ANNOTATION, DeletionPolicy, Drill, DrillProbe, DurationError, EpochSource,
+    ExemptFunction, ExemptRole, ExemptUser, ExternalBoundary, ExternalCoordinator, Fence, Fenced,
     FencedLock, FencedLockSpec, FencedLockStatus, Fix, GROUP, GuardMode, HarmlessWrite,
-    HasAdditions, IdempotencyKey, Identity, InFlight, KeyFences, KubernetesBoundary,
-    KubernetesTarget, LeaseCoordinator, Ledger, Limit, LimitName, LockAdditions, LockClass,
-    LockRef, LockStatusAdditions, MAX_BOUNDARIES, MySqlBoundary, NameList, OPERATOR_ELECTION_LABEL,
-    Observed, ObservedWriter, OwnerGrant, OwnerStatus, OwnerTerm, Parameters, PostgresAdditions,
-    PostgresBoundary, PostgresTable, ProbeOutcome, ProbeResult, Problem, Proof, ProofSchedule,
-    Reacquire, ReceiverCheck, RedisBoundary, RedisSentinel, RefusalCause, RefusalGroup, Refuse,
-    RefusedWrites, Replay, ReplicationStatus, RequestExemption, RequiredRecovery, RiskAcceptance,
-    Rollout, SHUT_OUT_ANNOTATION, SecretKeyRef, ServiceAccountBoundary, SharedTable, ShortDuration,
-    Standby, StandbyState, SubjectExemption, TlsMode, TokenKind, UnlistedWriters, VERSION, Verdict,
-    WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, WriteException, WritesPerEpoch,
-    named_lock,
+    IdempotencyKey, Identity, InFlight, KeyFences, KubernetesBoundary, KubernetesTarget,
+    LeaseCoordinator, Ledger, Limit, LimitName, LockClass, LockRef, MAX_BOUNDARIES, MySqlBoundary,
+    NameList, OPERATOR_ELECTION_LABEL, Observed, ObservedWriter, OwnerGrant, OwnerStatus,
+    OwnerTerm, Parameters, PostgresBoundary, PostgresTable, ProbeOutcome, ProbeResult, Problem,
+    Proof, ProofSchedule, Reacquire, ReceiverCheck, RedisBoundary, RedisSentinel, RefusalCause,
+    RefusalGroup, Refuse, RefusedWrites, Replay, ReplicationStatus, RequestExemption,
+    RequiredRecovery, RiskAcceptance, Rollout, SHUT_OUT_ANNOTATION, SecretKeyRef,
+    ServiceAccountBoundary, SharedTable, ShortDuration, Standby, StandbyState, SubjectExemption,
+    TlsMode, TokenKind, UnlistedWriters, VERSION, Verdict, WriteBoundary, WriteBoundarySpec,
+    WriteBoundaryStatus, WriteException, WritesPerEpoch, named_lock,
 };
-
-/// ```no_run
-/// use fencedlock::api::{Extended, FencedLock};
-///
-/// # async fn example() -> Result<(), kube::Error> {
-/// let locks = kube::Api::<Extended<FencedLock>>::namespaced(kube::Client::try_default().await?, "shop");
-/// let lock = locks.get("import").await?;
-/// println!("{:?} is valid until {:?}", lock.spec.class, lock.additions.status.valid_until);
-/// # Ok(())
-/// # }
-/// ```
-///
-pub use fencedlock_core::api::Extended;
 
 pub mod conditions {
     //! Constants for condition types and reasons, and the only function that sets conditions.

@@ -156,10 +156,8 @@ async fn install(db: &Db, fence: Fence) {
         }
         Fence::Checked => spec["transactions"] = json!({}),
     }
-    let additions = serde_json::from_value(json!({"postgres": spec})).unwrap();
-    let boundary = db
-        .named_boundary(name, name, spec, GuardMode::Enforce, 1)
-        .with_additions(additions);
+
+    let boundary = db.named_boundary(name, name, spec, GuardMode::Enforce, 1);
     let request = ExamineRequest {
         moved_by: MovedBy::Owners {
             floor: 0,

@@ -2,8 +2,8 @@ apiVersion: v2
 name: fencedlock
 description: Issues fencing tokens for your locks, and proves that PostgreSQL, MySQL, Redis and the API server refuse former owners
 type: application
-version: 0.1.2
-appVersion: 0.1.2
+version: 0.2.0
+appVersion: 0.2.0
 kubeVersion: ">=1.30.0-0"
 keywords: [fencing, lease, lock, operator]
 annotations:

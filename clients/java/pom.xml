@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.fencedlock</groupId>
   <artifactId>fencedlock</artifactId>
-  <version>0.1.2</version>
+  <version>0.2.0</version>
   <name>fencedlock</name>
   <description>Adds fencing tokens to the locks that an application already has</description>
   <licenses>

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.fencedlock</groupId>
   <artifactId>fencedlock-spring-boot-starter</artifactId>
-  <version>0.1.2</version>
+  <version>0.2.0</version>
   <name>fencedlock-spring-boot-starter</name>
   <description>Adds fencing tokens to ShedLock, Redisson and Spring Integration's locks in Spring Boot 3 and 4</description>
   <licenses>

@@ -14,7 +14,7 @@
     <dependency>
       <groupId>dev.fencedlock</groupId>
       <artifactId>fencedlock-spring-boot-starter</artifactId>
-      <version>0.1.2</version>
+      <version>0.2.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

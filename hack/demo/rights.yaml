@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: fencedlock/templates/rbac.yaml
@@ -20,7 +20,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   # Declarations are read; only their status is written.
@@ -88,7 +88,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [admissionregistration.k8s.io]
@@ -118,7 +118,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -137,7 +137,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -157,7 +157,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 # The heartbeat, named after the namespaces that are served. A server-side apply can be limited to a name even when it creates.
@@ -206,7 +206,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [coordination.k8s.io]
@@ -227,7 +227,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [discovery.k8s.io]
@@ -244,7 +244,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [""]
@@ -260,7 +260,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -280,7 +280,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -300,7 +300,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -320,7 +320,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [admissionregistration.k8s.io]
@@ -24,7 +24,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -45,7 +45,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [fencedlock.dev]
@@ -63,7 +63,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [fencedlock.dev]
@@ -87,7 +87,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -108,7 +108,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -129,7 +129,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     fencedlock.dev/enrolment: "b94a45ac6ebba5799bd347cb1fd1aebe"
   annotations:
@@ -153,7 +153,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -173,7 +173,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.2"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io

@@ -7,7 +7,7 @@
 
 use std::io::{self, Write};
 
-use fencedlock_core::api::{WriteBoundarySpec, kinds::BoundaryTypeExt};
+use fencedlock_core::api::WriteBoundarySpec;
 use fencedlock_registry::manual_guards;
 use fencedlock_rules::transactions;
 use fencedlock_store::{
@@ -135,8 +135,7 @@ fn print(args: &Print) -> Result<u8, Failure> {
         boundary,
         operator: &args.operator_role,
         is_external_lock: args.external_lock,
-        has_database_epochs: args.database_epochs
-            || transactions::are_declared(spec, &boundary.additions.spec),
+        has_database_epochs: args.database_epochs || transactions::are_declared(spec),
         worker_role: args.worker_role.as_deref(),
     };
     let script = guard.setup_script(&request).map_err(Failure::Other)?;

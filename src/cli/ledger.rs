@@ -13,10 +13,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use fencedlock_audit::table;
 use fencedlock_client::ledger::{LedgerLocation, Roles, client::Effect};
 use fencedlock_core::{
-    api::{
-        Extended, Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec,
-        kinds::WriteBoundarySpecExt,
-    },
+    api::{Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec},
     util::text::{printable, shorten},
 };
 use fencedlock_postgres::ledger::read::{LedgerReader, Operation, OperationFilter};
@@ -219,9 +216,9 @@ async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
 /// The ledger of the boundary that `--boundary` names, or of the only boundary that has one.
 fn select_ledger<'a>(
     target: &Target,
-    all: &'a [Extended<WriteBoundary>],
+    all: &'a [WriteBoundary],
 ) -> Result<Option<&'a Ledger>, Failure> {
-    let is_selected = |boundary: &&Extended<WriteBoundary>| {
+    let is_selected = |boundary: &&WriteBoundary| {
         let is_named = target
             .boundary
             .as_ref()

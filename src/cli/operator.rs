@@ -14,7 +14,7 @@ use fencedlock_client::{
 };
 use fencedlock_kubernetes::objects::ApiServers;
 use fencedlock_operator::{
-    Election, Metrics, MetricsExt, Scope, Settings,
+    Election, Metrics, Scope, Settings,
     uninstall::{OwnDeployment, run_until_uninstalled},
 };
 use fencedlock_registry::BuiltInBackends;

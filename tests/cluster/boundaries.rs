@@ -618,7 +618,7 @@ struct NoBackends;
 impl fencedlock_store::Backends for NoBackends {
     fn backend(
         &self,
-        _: &fencedlock_core::api::Extended<fencedlock_core::api::WriteBoundary>,
+        _: &fencedlock_core::api::WriteBoundary,
         _: Option<&fencedlock_core::api::FencedLock>,
     ) -> Option<std::sync::Arc<dyn fencedlock_store::Backend>> {
         None

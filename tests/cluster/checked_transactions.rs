@@ -47,7 +47,7 @@ impl Database {
             .as_object_mut()
             .unwrap()
             .remove("tables");
-        fencedlock_core::api::merge_additions(&mut spec, changes.clone());
+        fencedlock_testkit::json::merge(&mut spec, changes.clone());
         match self {
             Self::Postgres(db) => crate::keys::start(lab, db, keyed_lock(), spec).await,
             Self::MySql(server) => {

@@ -2,7 +2,7 @@
 
 use fencedlock_core::{
     api::{
-        Extended, Verdict, WriteBoundary,
+        Verdict, WriteBoundary,
         conditions::{boundary as on_boundary, find, lock as on_lock, reason},
     },
     epoch::recorded::GrantState,
@@ -89,7 +89,7 @@ async fn the_status_lists_the_logins_that_are_exempt_as_members() {
         &format!("create role {login} login in role {}", db.owner),
     )
     .await;
-    let boundaries = Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
+    let boundaries = Api::<WriteBoundary>::namespaced(lab.admin.clone(), &lab.namespace);
     eventually("the login in the status of a proven boundary", async || {
         let boundary = boundaries.get("db").await.unwrap();
         let status = json!(boundary)["status"].take();

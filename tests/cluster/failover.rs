@@ -1,6 +1,6 @@
 //! What the operator remembers about standbys and promotions, with a real PostgreSQL standby.
 
-use fencedlock_core::api::{Extended, FencedLockStatus, StandbyState, Verdict, WriteBoundary};
+use fencedlock_core::api::{FencedLockStatus, StandbyState, Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, Server, connect, sqlstate, text, until};
 use fencedlock_testkit::eventually;
@@ -37,14 +37,15 @@ fn url_at(db: &Db, port: u16, role: &str) -> String {
 
 /// Requests proofs until the status has these standbys, on the timeline with this number.
 async fn until_standbys(lab: &Lab, timeline: u8, expected: &[StandbyState]) {
-    let api = Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
+    let api = Api::<WriteBoundary>::namespaced(lab.admin.clone(), &lab.namespace);
     eventually(
         &format!("standbys {expected:?} on timeline {timeline}"),
         async || {
             let boundary = api.get("db").await.unwrap();
             let known = boundary
-                .additions
                 .status
+                .clone()
+                .unwrap_or_default()
                 .replication
                 .clone()
                 .unwrap_or_default();

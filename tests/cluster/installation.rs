@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use fencedlock_core::api::{BoundaryVerdict, Extended, Fenced, FencedLock, Verdict, WriteBoundary};
+use fencedlock_core::api::{BoundaryVerdict, Fenced, FencedLock, Verdict, WriteBoundary};
 use fencedlock_lab::{
     Lab,
     lease::acquired_at,
@@ -225,7 +225,7 @@ async fn until_enforced(lab: &Lab) -> FencedLock {
 }
 
 async fn assert_withdrawn(lab: &Lab, before: &FencedLock) {
-    let locks = Api::<Extended<FencedLock>>::namespaced(lab.admin.clone(), &lab.namespace);
+    let locks = Api::<FencedLock>::namespaced(lab.admin.clone(), &lab.namespace);
     let lock = locks.get("a").await.unwrap();
     let (status, before) = (
         lock.status.as_ref().unwrap(),
@@ -236,7 +236,7 @@ async fn assert_withdrawn(lab: &Lab, before: &FencedLock) {
             status.verdict,
             status.reason.as_deref(),
             status.fenced,
-            &lock.additions.status.valid_until
+            &lock.status.clone().unwrap_or_default().valid_until
         ),
         (
             Some(Verdict::Unproven),

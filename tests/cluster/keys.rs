@@ -1,7 +1,7 @@
 //! Shared tables and epochs from the database, with a real operator and database.
 
 use fencedlock_core::api::{
-    Extended, Fenced, FencedLock, LimitName, Verdict, WriteBoundary, conditions::lock as on,
+    Fenced, FencedLock, LimitName, Verdict, WriteBoundary, conditions::lock as on,
 };
 use fencedlock_lab::{Lab, RunningOperator, condition, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text, until};
@@ -146,9 +146,14 @@ async fn a_lock_whose_expected_claims_stop_is_unproven_until_the_next_one() {
         "longer than spec.expectClaimsEvery (1h)",
     )
     .await;
-    let boundaries =
-        kube::Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
-    let times = boundaries.get("db").await.unwrap().additions.status;
+    let boundaries = kube::Api::<WriteBoundary>::namespaced(lab.admin.clone(), &lab.namespace);
+    let times = boundaries
+        .get("db")
+        .await
+        .unwrap()
+        .status
+        .clone()
+        .unwrap_or_default();
     let silence = times
         .checked_at
         .unwrap()

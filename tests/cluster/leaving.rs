@@ -10,7 +10,7 @@ use std::{
 };
 
 use fencedlock::client::acquire::Timing;
-use fencedlock_core::api::{BoundaryVerdict, Extended, FencedLock, Verdict, WriteBoundary};
+use fencedlock_core::api::{BoundaryVerdict, FencedLock, Verdict, WriteBoundary};
 use fencedlock_lab::{
     Lab, RunningOperator,
     lease::acquired_at,
@@ -393,14 +393,15 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
     spec["proof"].take();
     let operator = adopt(&lab, &db, spec.clone()).await;
     let unclaimed = db.session(&db.writer).await;
-    let locks = Api::<Extended<FencedLock>>::namespaced(lab.admin.clone(), &lab.namespace);
+    let locks = Api::<FencedLock>::namespaced(lab.admin.clone(), &lab.namespace);
     assert!(
         locks
             .get("a")
             .await
             .unwrap()
-            .additions
             .status
+            .clone()
+            .unwrap_or_default()
             .deletion_policy
             .is_some()
     );

@@ -8,8 +8,7 @@ use std::{
 };
 
 use fencedlock_core::api::{
-    Extended, FencedLock, Fix, FixExt, LimitName, Problem, ProblemExt, WriteBoundary,
-    conditions::reason,
+    FencedLock, Fix, LimitName, Problem, WriteBoundary, conditions::reason,
 };
 use fencedlock_lab::Lab;
 use fencedlock_memory::{Memory, canary::Flaw};
@@ -80,7 +79,7 @@ struct Stores(BTreeMap<&'static str, Arc<Scripted>>);
 impl Backends for Stores {
     fn backend(
         &self,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         Some(self.0[boundary.name_any().as_str()].clone())

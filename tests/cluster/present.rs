@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Extended, FencedLock, Verdict, WriteBoundary, conditions::lock as on,
+    BoundaryVerdict, FencedLock, Verdict, WriteBoundary, conditions::lock as on,
 };
 use fencedlock_lab::{
     Lab, RunningOperator, condition, has_condition, is_active, lease::acquired_at,
@@ -55,7 +55,7 @@ async fn until_reason(lab: &Lab, verdict: Verdict, reason: &str) -> FencedLock {
     .await
 }
 
-async fn extended_boundary(lab: &Lab) -> Extended<WriteBoundary> {
+async fn extended_boundary(lab: &Lab) -> WriteBoundary {
     Api::namespaced(lab.admin.clone(), &lab.namespace)
         .get("db")
         .await
@@ -173,11 +173,25 @@ async fn a_holder_that_stops_renewing_is_reported_and_keeps_its_grant() {
 async fn the_verdict_follows_privileges_and_has_a_deadline_only_while_it_is_good() {
     let (lab, db) = (Lab::new().await, Db::new().await);
     let _operator = start(&lab, "db", &db.url(&db.operator), boundary(&db, "Observe")).await;
-    let locks = Api::<Extended<FencedLock>>::namespaced(lab.admin.clone(), &lab.namespace);
-    let valid_until = async || locks.get("a").await.unwrap().additions.status.valid_until;
+    let locks = Api::<FencedLock>::namespaced(lab.admin.clone(), &lab.namespace);
+    let valid_until = async || {
+        locks
+            .get("a")
+            .await
+            .unwrap()
+            .status
+            .clone()
+            .unwrap_or_default()
+            .valid_until
+    };
     until_reason(&lab, Verdict::Unproven, "Observing").await;
     let first_check = eventually("a check", async || {
-        extended_boundary(&lab).await.additions.status.checked_at
+        extended_boundary(&lab)
+            .await
+            .status
+            .clone()
+            .unwrap_or_default()
+            .checked_at
     })
     .await;
 
@@ -202,8 +216,9 @@ async fn the_verdict_follows_privileges_and_has_a_deadline_only_while_it_is_good
     assert!(
         extended_boundary(&lab)
             .await
-            .additions
             .status
+            .clone()
+            .unwrap_or_default()
             .checked_at
             .unwrap()
             > first_check
@@ -220,7 +235,12 @@ async fn the_verdict_follows_privileges_and_has_a_deadline_only_while_it_is_good
     let lock = locks.get("a").await.unwrap();
     let proven_at = lock.status.as_ref().unwrap().proven_at.as_ref().unwrap().0;
     assert_eq!(
-        lock.additions.status.valid_until.unwrap().0,
+        lock.status
+            .clone()
+            .unwrap_or_default()
+            .valid_until
+            .unwrap()
+            .0,
         proven_at + SignedDuration::from_mins(15)
     );
 

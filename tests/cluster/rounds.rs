@@ -5,7 +5,7 @@
 
 use std::fs;
 
-use fencedlock_core::api::{Verdict, merge_additions};
+use fencedlock_core::api::Verdict;
 use fencedlock_lab::{
     Lab,
     lease::acquired_at,
@@ -134,7 +134,7 @@ impl<'a> User<'a> {
             );
             let mut object: Value =
                 serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
-            merge_additions(
+            fencedlock_testkit::json::merge(
                 &mut object,
                 serde_saphyr::from_str(fields.split("Skipped").next().unwrap()).unwrap(),
             );

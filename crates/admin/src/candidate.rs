@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencedlock_client::lease::{
     acquire::Timing,
     elect,
-    hold::{Hold, Lock, LockExt, hold},
+    hold::{Hold, Lock, hold},
 };
 use fencedlock_core::epoch::{Epoch, recorded::Grant};
 use kube::Client;

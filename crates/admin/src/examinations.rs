@@ -7,7 +7,7 @@ use std::{
 
 use fencedlock_client::apiserver::error_message;
 use fencedlock_core::api::{
-    Coverage, CoverageExt, DRILL_ANNOTATION, Drill, FencedLock, WriteBoundary, conditions::reason,
+    Coverage, DRILL_ANNOTATION, Drill, FencedLock, WriteBoundary, conditions::reason,
 };
 use fencedlock_rules::drill::{ExaminationResult, ExaminedBoundary, skip_reason};
 use futures::future::join_all;
@@ -35,7 +35,7 @@ pub async fn examine(handle: &LockHandle, lock: &FencedLock) -> Result<Vec<Exami
         .collect();
 
     for boundary in handle.list_boundaries().await? {
-        boundaries.insert(boundary.name_any(), Some(boundary.object));
+        boundaries.insert(boundary.name_any(), Some(boundary));
     }
 
     Ok(join_all(

@@ -1,10 +1,7 @@
 //! Verifies that a lock's boundaries refuse former owners, after a revocation or a recovery.
 
 use fencedlock_core::{
-    api::{
-        BoundaryType, BoundaryVerdict, FencedLock, FencedLockSpec,
-        kinds::{BoundaryTypeExt, FencedLockSpecExt},
-    },
+    api::{BoundaryType, BoundaryVerdict, FencedLock, FencedLockSpec},
     epoch::Epoch,
 };
 use fencedlock_rules::drill::{ExaminedBoundary, boundary_result};
@@ -124,7 +121,6 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::with_fields;
     use fencedlock_rules::drill::ExaminationResult;
     use serde_json::{Value, json};
 
@@ -202,11 +198,9 @@ mod tests {
                 &refused(),
             );
             let status = examined.found.as_mut().unwrap().status.as_mut().unwrap();
-            status.keys = applied_floor.map(|applied_floor| {
-                with_fields!(fencedlock_core::api::KeyFences {
-                    estimated_count: 1,
-                    applied_floor
-                })
+            status.keys = applied_floor.map(|applied_floor| fencedlock_core::api::KeyFences {
+                estimated_count: 1,
+                applied_floor,
             });
             assert_eq!(
                 report_for(&keyed, &examined).is_fenced(),

@@ -1,7 +1,7 @@
 //! Declares the missing standbys of a lock's stores gone, and waits until the operator has forgotten them.
 
 use fencedlock_client::apiserver::error_message;
-use fencedlock_core::api::{Extended, FORGET_STANDBY_ANNOTATION, LimitName, WriteBoundary};
+use fencedlock_core::api::{FORGET_STANDBY_ANNOTATION, LimitName, WriteBoundary};
 use k8s_openapi::jiff::Timestamp;
 use kube::{
     Api, ResourceExt,
@@ -28,8 +28,11 @@ pub async fn find(handle: &LockHandle) -> Result<Vec<MissingStandbys>> {
 }
 
 /// The standbys that a boundary's store misses. `None` if there is nothing to forget.
-fn missing_standbys(boundary: &Extended<WriteBoundary>) -> Option<MissingStandbys> {
-    let record = boundary.additions.status.replication.as_ref();
+fn missing_standbys(boundary: &WriteBoundary) -> Option<MissingStandbys> {
+    let record = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.replication.as_ref());
     let names: Vec<_> = record
         .iter()
         .flat_map(|record| record.missing_standbys())
@@ -44,7 +47,7 @@ fn missing_standbys(boundary: &Extended<WriteBoundary>) -> Option<MissingStandby
 
 /// Has the operator forget the missing standbys of one boundary.
 pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
-    let api = Api::<Extended<WriteBoundary>>::namespaced(handle.client.clone(), &handle.namespace);
+    let api = Api::<WriteBoundary>::namespaced(handle.client.clone(), &handle.namespace);
     let failed = |cause: String| handle.error(format!("write boundary {boundary:?}: {cause}"));
 
     let request = Timestamp::now().to_string();
@@ -54,7 +57,7 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
         .await
         .map_err(|error| failed(error_message(&error)))?;
 
-    let is_done = |boundary: Option<&Extended<WriteBoundary>>| {
+    let is_done = |boundary: Option<&WriteBoundary>| {
         boundary.is_none_or(|boundary| has_forgotten(boundary, &request))
     };
 
@@ -78,8 +81,11 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
 }
 
 /// Whether the operator has carried out the request. Under an older CRD, only the missing limit shows that.
-fn has_forgotten(boundary: &Extended<WriteBoundary>, request: &String) -> bool {
-    let record = boundary.additions.status.replication.as_ref();
+fn has_forgotten(boundary: &WriteBoundary, request: &String) -> bool {
+    let record = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.replication.as_ref());
     record.map_or_else(
         || !has_limit(boundary),
         |record| record.forget_request.as_ref() == Some(request),

@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 use fencedlock_client::apiserver;
 use fencedlock_core::{
     api::{
-        Extended, FencedLock, FencedLockStatus, ShortDuration, WriteBoundary,
+        FencedLock, FencedLockStatus, ShortDuration, WriteBoundary,
         conditions::{find, lock::EPOCH_ACTIVE},
-        kinds::{WriteBoundarySpecExt, fences_account},
+        kinds::fences_account,
     },
     epoch::recorded::OwnerRecord,
     util::text::printable,
@@ -99,13 +99,13 @@ impl LockHandle {
     pub async fn last_claims(&self) -> Result<BTreeMap<String, Time>> {
         let boundaries = self.list_boundaries().await?.into_iter();
         Ok(boundaries
-            .filter_map(|b| Some((b.name_any(), b.additions.status.last_claim_at?)))
+            .filter_map(|b| Some((b.name_any(), b.status?.last_claim_at?)))
             .collect())
     }
 
     /// Lists the boundaries that refer to this lock.
-    pub async fn list_boundaries(&self) -> Result<Vec<Extended<WriteBoundary>>> {
-        let api = Api::<Extended<WriteBoundary>>::namespaced(self.client.clone(), &self.namespace);
+    pub async fn list_boundaries(&self) -> Result<Vec<WriteBoundary>> {
+        let api = Api::<WriteBoundary>::namespaced(self.client.clone(), &self.namespace);
         let all = api.list(&ListParams::default()).await.map_err(|error| {
             let error = apiserver::error_message(&error);
             AdminError(format!(
@@ -122,7 +122,7 @@ impl LockHandle {
 
     /// The names of the boundaries that drain when their fence moves. Empty if they cannot be listed.
     pub async fn draining_boundaries(&self) -> Vec<String> {
-        let drains = |boundary: &&Extended<WriteBoundary>| boundary.spec.drains();
+        let drains = |boundary: &&WriteBoundary| boundary.spec.drains();
         self.list_boundaries()
             .await
             .iter()

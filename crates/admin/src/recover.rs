@@ -7,17 +7,12 @@ use std::time::Duration;
 
 use fencedlock_client::{apiserver, lease::acquire::Timing, random::unique_identity};
 use fencedlock_core::{
-    api::{
-        FencedLock, FencedLockStatus, LockClass,
-        conditions::reason,
-        kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
-    },
+    api::{FencedLock, FencedLockStatus, LockClass, conditions::reason},
     epoch::{
         Epoch, EpochFloor, Holder,
         mint::Reservation,
         recorded::{Grant, OwnerRecord},
-        recover,
-        recover::{BoundaryFence, RecoveryFacts, RecoveryPlan},
+        recover::{self, BoundaryFence, RecoveryFacts, RecoveryPlan},
     },
 };
 use fencedlock_operator::write::reservation;

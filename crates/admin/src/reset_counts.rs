@@ -1,7 +1,7 @@
 //! Has the operator leave the writes that were counted so far out of `status.observed`, and waits for the result.
 
 use fencedlock_client::apiserver::error_message;
-use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::WriteBoundary;
 use fencedlock_rules::{
     counts_reset::{COUNTS_RESET_ANNOTATION, CountsReset},
     drill::ExaminationResult,
@@ -23,7 +23,6 @@ pub async fn find(handle: &LockHandle) -> Result<Vec<WriteBoundary>> {
         .list_boundaries()
         .await?
         .into_iter()
-        .map(|boundary| boundary.object)
         .filter(counts)
         .collect())
 }

@@ -1,9 +1,7 @@
 //! Fences a workload without an election: its command runs under `fencedlock run`, and a guard in its
 //! database checks the claim.
 
-use fencedlock_core::api::{
-    BoundaryType, GuardMode, LockClass, SqlTables, WriteBoundarySpec, kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{BoundaryType, GuardMode, LockClass, SqlTables, WriteBoundarySpec};
 use fencedlock_store::catalogue::Catalogue;
 
 use super::{

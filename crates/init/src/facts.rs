@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use fencedlock_audit::{
-    assess::{read, read::AuditItem},
-    inventory::{Inventory, InventoryExt, WorkloadSummary, pod_spec_pointer},
+    assess::read::{self, AuditItem},
+    inventory::{Inventory, WorkloadSummary, pod_spec_pointer},
 };
 use fencedlock_catalog::findings::object::{ObjectId, SourceLocation};
 use fencedlock_core::{
     api::WriteBoundarySpec,
-    epoch::{Holder, HolderExt},
+    epoch::Holder,
     util::text::{is_dns_label, is_dns_subdomain},
 };
 use serde::Deserialize;

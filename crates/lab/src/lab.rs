@@ -13,7 +13,7 @@ use std::{
 
 use fencedlock_core::api::{FencedLock, FencedLockStatus, WriteBoundary};
 use fencedlock_operator::{self as operator, Metrics, Scope, Settings};
-use fencedlock_registry::{BuiltInBackends, BuiltInBackendsExt};
+use fencedlock_registry::BuiltInBackends;
 use fencedlock_store::{Backends, Timers};
 use fencedlock_testkit::{
     TIMEOUT, eventually, program,
@@ -441,17 +441,13 @@ impl Lab {
             "metadata": {"name": name},
             "spec": spec,
         });
-        Api::<fencedlock_core::api::Extended<WriteBoundary>>::namespaced(
-            self.admin.clone(),
-            &self.namespace,
-        )
-        .create(
-            &PostParams::default(),
-            &serde_json::from_value(boundary).unwrap(),
-        )
-        .await
-        .unwrap()
-        .object
+        Api::<WriteBoundary>::namespaced(self.admin.clone(), &self.namespace)
+            .create(
+                &PostParams::default(),
+                &serde_json::from_value(boundary).unwrap(),
+            )
+            .await
+            .unwrap()
     }
 
     /// Waits until a lock's status satisfies `predicate`. Reports the observed state on failure.

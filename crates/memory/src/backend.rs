@@ -8,7 +8,7 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{BoundaryType, Extended, FencedLock, WriteBoundary},
+    api::{BoundaryType, FencedLock, WriteBoundary},
     epoch::{Epoch, Holder},
 };
 use fencedlock_rules::finding::Finding;
@@ -218,7 +218,7 @@ impl MemoryBackends {
 impl Backends for MemoryBackends {
     fn backend(
         &self,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let namespace = boundary.namespace().unwrap_or_default();

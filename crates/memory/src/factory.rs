@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_store::{Backend, PermissionReader, Store, StoreContext};
 use kube::ResourceExt;
 
@@ -12,7 +12,7 @@ impl Store for MemoryBackends {
     fn backend(
         &self,
         _: &StoreContext,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(

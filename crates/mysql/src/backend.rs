@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{BoundarySpecAdditions, GuardMode, Problem, WriteBoundary, kinds::WriteBoundarySpecExt},
+    api::{GuardMode, Problem, WriteBoundary},
     epoch::EpochFloor,
 };
 use fencedlock_rules::coverage::{GuardId, Permissions};
@@ -98,7 +98,7 @@ impl MySql {
             access,
             template: declared_guard(boundary)?,
             spec: spec.mysql.clone()?,
-            additions: BoundarySpecAdditions::default(),
+            accepted_effects: spec.accept_side_effects.clone(),
             uid: metadata.uid.clone().unwrap_or_default(),
             generation: metadata.generation.unwrap_or_default(),
             shared: context::BoundaryState::default(),
@@ -120,10 +120,10 @@ impl MySql {
         self
     }
 
-    /// Sets the fields of the boundary's spec that [`WriteBoundary`] lacks.
+    /// Replaces `spec.acceptSideEffects`.
     #[must_use]
-    pub fn with_additions(mut self, additions: BoundarySpecAdditions) -> Self {
-        self.context.additions = additions;
+    pub fn accepting(mut self, effects: &[&str]) -> Self {
+        self.context.accepted_effects = effects.iter().map(|&name| name.to_owned()).collect();
         self
     }
 

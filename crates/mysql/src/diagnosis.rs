@@ -1,10 +1,7 @@
 //! Lists everything that a server lacks for its guard, and changes nothing. A proof stops at the first such error.
 
 use fencedlock_core::{
-    api::{
-        Fix, FixExt, GuardMode, LimitName, MySqlBoundaryExt, Problem, ProblemExt,
-        conditions::reason,
-    },
+    api::{Fix, GuardMode, LimitName, Problem, conditions::reason},
     util::text::examples,
 };
 use fencedlock_rules::{
@@ -13,7 +10,7 @@ use fencedlock_rules::{
     spec_changes, typos,
     typos::KnownNames,
 };
-use fencedlock_store::{RefusedLoginsExt, side_effect::SideEffect};
+use fencedlock_store::side_effect::SideEffect;
 
 use super::{
     audit::{

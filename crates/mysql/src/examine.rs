@@ -9,11 +9,10 @@ use fencedlock_rules::{
     finding::{Finding, Obstacle, Reason},
 };
 use fencedlock_store::{
-    Examination, ExamineError, ExamineRequest, MovedBy, RefusedLoginsExt, StoreError,
-    proof::{ProbeResults, ProbeResultsExt, examination::RefusalDetail},
+    Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
+    proof::{ProbeResults, examination::RefusalDetail},
     side_effect::SideEffect,
-    sql_rules,
-    sql_rules::PROFILE,
+    sql_rules::{self, PROFILE},
 };
 use tokio::time::Instant;
 

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::api::{Extended, FencedLock, StoreIdExt, WriteBoundary};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::coverage::GuardId;
 use fencedlock_store::{
     Backend, ConnectionSource, PermissionReader, Store, StoreContext,
-    access::ConnectionSourceExt,
     manual_guard::ManualGuard,
     worker_command::{WorkerCommand, WorkerGrant},
 };
@@ -48,12 +47,10 @@ impl Store for MySqlStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
-        let backend = self
-            .plain_backend(context, boundary)?
-            .with_additions(boundary.additions.spec.clone());
+        let backend = self.plain_backend(context, boundary)?;
         Some(Arc::new(backend.with_database_epochs(
             lock.map(|lock| lock.spec.has_database_epochs()),
         )))

@@ -3,10 +3,7 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::{
-    api::{
-        BoundarySpecAdditions, GuardMode, MySqlBoundary, MySqlBoundaryExt,
-        kinds::WriteBoundarySpecExt,
-    },
+    api::{GuardMode, MySqlBoundary},
     util::sql::render,
 };
 use fencedlock_store::{
@@ -108,7 +105,7 @@ impl ManualGuard for MySqlManualGuard {
             }
             Some(worker) => Ok(header + &worker_user(&template, mysql, worker)),
             None => Ok(header
-                + &replica_check(&request.boundary.additions.spec)
+                + &replica_check(&request.boundary.spec.accept_side_effects)
                 + &operator_grants(&template, mysql, operator)
                 + &installation(&template, mysql, operator)),
         }
@@ -340,9 +337,9 @@ fn may_take_keys(template: &Template, account: &str) -> String {
 }
 
 /// Stops the script before it creates a routine, if that could stop a replica.
-fn replica_check(additions: &BoundarySpecAdditions) -> String {
+fn replica_check(accepted_effects: &[String]) -> String {
     let is_accepted = side_effects::filtered_replicas()
-        .is_accepted(additions)
+        .is_accepted(accepted_effects)
         .to_string();
     render(
         include_str!("sql/replica_check.sql"),

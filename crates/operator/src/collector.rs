@@ -2,9 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Instant};
 
-use fencedlock_core::api::{
-    BoundaryType, BoundaryVerdict, Fenced, LockClass, OwnerGrant, Verdict, kinds::BoundaryTypeExt,
-};
+use fencedlock_core::api::{BoundaryType, BoundaryVerdict, Fenced, LockClass, OwnerGrant, Verdict};
 use fencedlock_rules::acceptance::{self, ExpiryState};
 use k8s_openapi::jiff::Timestamp;
 use prometheus_client::{

@@ -35,7 +35,7 @@ mod watch;
 pub mod write;
 
 pub use error::Error;
-pub use metrics::{Metrics, MetricsExt};
+pub use metrics::Metrics;
 pub use preflight::check;
 pub use run::{Stopped, run};
 pub use settings::{Election, Scope, Settings, replica_name};

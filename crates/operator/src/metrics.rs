@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_core::api::{BoundaryType, ProbeResult, kinds::BoundaryTypeExt};
+use fencedlock_core::api::{BoundaryType, ProbeResult};
 use parking_lot::Mutex;
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram, info::Info},
@@ -274,16 +274,9 @@ impl Metrics {
         };
         self.per_lock.as_ref().and_then(count).unwrap_or_default()
     }
-}
 
-/// Methods of [`Metrics`] that are not part of its released API.
-pub trait MetricsExt {
     /// Creates metrics in which up to `limit` series name a lock that has a problem.
-    fn with_lock_series(limit: usize) -> Self;
-}
-
-impl MetricsExt for Metrics {
-    fn with_lock_series(limit: usize) -> Self {
+    pub fn with_lock_series(limit: usize) -> Self {
         Self {
             max_lock_series: limit,
             ..Self::default()

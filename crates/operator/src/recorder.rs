@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use fencedlock_core::api::kinds::{AfterDeletion, BoundaryTypeExt};
+use fencedlock_core::api::kinds::AfterDeletion;
 use fencedlock_rules::installation::{record, record::Missing};
 use fencedlock_store::Backends;
 use futures::future::join_all;

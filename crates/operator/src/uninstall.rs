@@ -9,10 +9,7 @@ use std::{fmt::Debug, pin::pin, str::FromStr, time::Duration};
 
 use fencedlock_client::apiserver;
 use fencedlock_core::{
-    api::{
-        BoundaryVerdict, Extended, FencedLock, Problem, ProblemExt, WriteBoundary,
-        conditions::reason,
-    },
+    api::{BoundaryVerdict, FencedLock, Problem, WriteBoundary, conditions::reason},
     util::text::{is_dns_label, is_dns_subdomain, truncate_to_seconds},
 };
 use fencedlock_rules::recorded::Withdrawal;
@@ -155,9 +152,8 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
         message: MESSAGE,
         since,
     };
-    let lock = |lock: &mut Extended<FencedLock>| withdraw_lock(&withdrawal, lock);
-    let boundary =
-        |boundary: &mut Extended<WriteBoundary>| withdraw_boundary(&withdrawal, boundary);
+    let lock = |lock: &mut FencedLock| withdraw_lock(&withdrawal, lock);
+    let boundary = |boundary: &mut WriteBoundary| withdraw_boundary(&withdrawal, boundary);
 
     let namespaces = match scope {
         Scope::Cluster => vec![None],
@@ -179,28 +175,27 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
     .await;
 }
 
-fn withdraw_lock(withdrawal: &Withdrawal<'_>, lock: &mut Extended<FencedLock>) {
-    lock.additions.status.valid_until = None;
-    lock.additions.status.fenced_as = None;
-
-    if let Some(status) = &mut lock.object.status {
+fn withdraw_lock(withdrawal: &Withdrawal<'_>, lock: &mut FencedLock) {
+    if let Some(status) = &mut lock.status {
+        status.valid_until = None;
+        status.fenced_as = None;
         withdrawal.lock(status);
         if status.reason.as_deref() == Some(reason::OPERATOR_UNINSTALLED) {
-            lock.additions.status.problems = uninstalled_problems();
+            status.problems = uninstalled_problems();
         }
     }
 }
 
 /// Changes only a boundary with a good verdict.
-fn withdraw_boundary(withdrawal: &Withdrawal<'_>, boundary: &mut Extended<WriteBoundary>) {
-    let status = boundary.object.status.as_mut();
+fn withdraw_boundary(withdrawal: &Withdrawal<'_>, boundary: &mut WriteBoundary) {
+    let status = boundary.status.as_mut();
     if let Some(status) =
         status.filter(|status| status.verdict >= Some(BoundaryVerdict::RiskAccepted))
     {
         withdrawal.boundary(status);
         // Earlier versions do not know the reason, and would trust the proof.
         status.proof = None;
-        boundary.additions.status.problems = uninstalled_problems();
+        status.problems = uninstalled_problems();
     }
 }
 

@@ -14,8 +14,8 @@ use backon::{BackoffBuilder, ExponentialBuilder};
 use fencedlock_catalog::findings::leases::NODE_LEASES;
 use fencedlock_client::apiserver::{self, WatchFailure};
 use fencedlock_core::api::{
-    FencedLock, HasAdditions, WriteBoundary,
-    kinds::{AfterDeletion, BoundaryTraits, WriteBoundarySpecExt},
+    FencedLock, WriteBoundary,
+    kinds::{AfterDeletion, BoundaryTraits},
 };
 use futures::{Stream, StreamExt};
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
@@ -400,8 +400,7 @@ fn watch_stream<K>(
     shard: &Shard,
 ) -> impl Stream<Item = Result<Event<ParsedObject<K>>, WatchFailure>> + use<K>
 where
-    K: HasAdditions
-        + Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
+    K: Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
         + Clone
         + DeserializeOwned
         + Debug

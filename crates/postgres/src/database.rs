@@ -9,7 +9,7 @@ use fencedlock_store::{
     ChangeCallback, Connector, ExamineError, ExamineRequest, POLL_PERIOD, PollCallback, StoreError,
     Urgency,
     access::PerConnector,
-    proof::{OtherGuard, ProbeResults, ProbeResultsExt},
+    proof::{OtherGuard, ProbeResults},
     recent::RecentReads,
     scheduler::{Schedulers, Turn, Work},
     sql_rules::MAX_ACTIVATION_WAIT,

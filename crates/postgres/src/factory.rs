@@ -2,14 +2,10 @@
 
 use std::{ffi::OsString, sync::Arc};
 
-use fencedlock_core::api::{
-    Extended, FencedLock, Ledger, StoreIdExt, WriteBoundary, WritesPerEpoch,
-    kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{FencedLock, Ledger, WriteBoundary, WritesPerEpoch};
 use fencedlock_rules::coverage::GuardId;
 use fencedlock_store::{
     Backend, ConnectionSource, Connector, PermissionReader, Store, StoreContext,
-    access::ConnectionSourceExt,
     blocked::BlockedActivations,
     manual_guard::ManualGuard,
     worker_command::{ClaimDelivery, WorkerCommand, WorkerGrant},
@@ -56,7 +52,7 @@ impl Store for PostgresStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let spec = boundary.spec.postgres.clone()?;
@@ -76,7 +72,6 @@ impl Store for PostgresStore {
                 .unwrap_or(WritesPerEpoch::Many);
             return Some(Arc::new(
                 Conditional::new(access, boundary_ref, spec, declared, writes)
-                    .with_additions(boundary.additions.spec.clone())
                     .with_database(database)
                     .with_timers(context.timers),
             ));
@@ -91,7 +86,7 @@ impl Store for PostgresStore {
 
         Some(Arc::new(
             guarded
-                .with_additions(boundary.additions.spec.clone())
+                .accepting(boundary.spec.accept_side_effects.clone())
                 .with_database(database)
                 .with_timers(context.timers),
         ))

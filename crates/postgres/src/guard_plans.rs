@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{
-    Fix, FixExt, PostgresBoundary, PostgresBoundaryExt, Problem, ProblemExt, WriteBoundarySpec,
-    conditions::reason,
-};
+use fencedlock_core::api::{Fix, PostgresBoundary, Problem, WriteBoundarySpec, conditions::reason};
 use fencedlock_rules::coverage::{GuardPlan, Permissions, Target, Writable, is_harmless};
 use fencedlock_store::{StoreError, scheduler::Work};
 use tokio::time::{Instant, timeout};

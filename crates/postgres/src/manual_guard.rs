@@ -1,6 +1,6 @@
 //! `fencedlock guard` for PostgreSQL: the installation script, the removal of a managed guard, and test copies.
 
-use fencedlock_core::api::{GuardMode, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::GuardMode;
 use fencedlock_store::{
     ConnectionSource, Connector, StoreError,
     manual_guard::{
@@ -36,7 +36,6 @@ impl ManualGuard for PostgresManualGuard {
         } = *request;
         let (namespace, boundary) = request.names();
         let spec = &request.boundary.spec;
-        let additions = &request.boundary.additions.spec;
 
         let postgres = spec.postgres.as_ref().ok_or("spec.postgres is required")?;
         let mode = spec.mode_or_default();
@@ -53,8 +52,7 @@ impl ManualGuard for PostgresManualGuard {
             (false, true) => Epochs::Tokens,
             (false, false) => Epochs::Operator,
         };
-        let mut template = script_template(reference, postgres, mode, operator, epochs);
-        template.layout = template.layout.with_additions(&additions.postgres);
+        let template = script_template(reference, postgres, mode, operator, epochs);
 
         if let Some(worker) = worker_role {
             require_new_worker_role(&template, &postgres.shared_with, worker, operator)?;
@@ -73,7 +71,10 @@ impl ManualGuard for PostgresManualGuard {
              database, or on schema fencedlock if it exists.\n\
              -- The script is a single statement, so it is applied atomically.\n\n{}",
             env!("CARGO_PKG_VERSION"),
-            script::installation(&template, publications::script_check(&template, additions))
+            script::installation(
+                &template,
+                publications::script_check(&template, &spec.accept_side_effects)
+            )
         ))
     }
 

@@ -1,7 +1,7 @@
 //! Lists everything that a server lacks for its guard, and changes nothing. A proof stops at the first command
 //! that the operator may not run.
 
-use fencedlock_core::api::{Fix, FixExt, LimitName, Problem, ProblemExt, conditions::reason};
+use fencedlock_core::api::{Fix, LimitName, Problem, conditions::reason};
 use fencedlock_rules::finding::{Finding, Findings, Reason};
 use fencedlock_store::{ConnectionSource, StoreError, catalogue::Catalogue};
 use redis::Value;

@@ -9,7 +9,6 @@ use fencedlock_core::{
     api::{Contract, GuardMode, LimitName, ObservedWriter, WritesPerEpoch},
     epoch::password_hash,
     util::text::{and_more, shorten},
-    with_fields,
 };
 use fencedlock_rules::finding::{Finding, Findings, Reason};
 use fencedlock_store::{
@@ -531,12 +530,12 @@ fn has_other_rules(state: &FenceState, expected: Option<&activate::UserRules>) -
 
 /// Redis does not count writes by user, so the entry has no count and no time.
 fn observed_writer(user: &bypass::UserPermissions) -> ObservedWriter {
-    with_fields!(ObservedWriter {
+    ObservedWriter {
         role: shorten(&user.name, 128),
         target: Some(shorten(&user.keys.join(" "), 128)),
         count: None,
         last_at: None,
-    })
+    }
 }
 
 /// Counts the refused logins of the lock's owners that remain in `ACL LOG`, and describes the latest.

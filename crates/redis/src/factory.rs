@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::api::{
-    Extended, FencedLock, ProofSchedule, WriteBoundary, kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{FencedLock, ProofSchedule, WriteBoundary};
 use fencedlock_rules::coverage::Permissions;
 use fencedlock_store::{
     Backend, ConnectionSource, PermissionReader, Store, StoreContext,
-    access::ConnectionSourceExt,
     manual_guard::ManualGuard,
     worker_command::{WorkerCommand, WorkerGrant},
 };
@@ -27,7 +24,7 @@ impl Store for RedisStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let namespace = boundary.namespace()?;

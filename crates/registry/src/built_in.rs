@@ -2,15 +2,12 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use fencedlock_core::api::{
-    Extended, FencedLock, Ledger, WriteBoundary, kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{FencedLock, Ledger, WriteBoundary};
 use fencedlock_kubernetes::objects;
 use fencedlock_rules::ledger::Counts;
 use fencedlock_store::{
     Backend, Backends, ConnectionSource, PermissionReader, StoreContext, StoreError, Timers,
-    access::{ConnectionSourceExt, LoginCache},
-    scheduler::Schedulers,
+    access::LoginCache, scheduler::Schedulers,
 };
 use futures::{FutureExt, future};
 use kube::{Client, ResourceExt};
@@ -66,7 +63,7 @@ impl fmt::Debug for BuiltInBackends {
 impl Backends for BuiltInBackends {
     fn backend(
         &self,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         self.stores
@@ -74,7 +71,7 @@ impl Backends for BuiltInBackends {
             .backend(&self.context, boundary, lock)
     }
 
-    fn opener(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn Backend>> {
+    fn opener(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
         let context = StoreContext {
             logins: self.context.logins.for_opening(),
             ..self.context.clone()
@@ -148,23 +145,16 @@ pub fn ledger_trigger(boundary: &WriteBoundary, ledger: &Ledger) -> Option<Strin
         .ledger_trigger(boundary, ledger)
 }
 
-/// Methods of [`BuiltInBackends`] that are not part of its released API.
-pub trait BuiltInBackendsExt {
+impl BuiltInBackends {
     /// Replaces the default timers, for tests.
     #[must_use]
-    fn with_timers(self, timers: Timers) -> Self;
-
-    /// The connection settings of an external receiver's ledger. `None` if it has no ledger.
-    fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource>;
-}
-
-impl BuiltInBackendsExt for BuiltInBackends {
-    fn with_timers(mut self, timers: Timers) -> Self {
+    pub fn with_timers(mut self, timers: Timers) -> Self {
         self.context.timers = timers;
         self
     }
 
-    fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {
+    /// The connection settings of an external receiver's ledger. `None` if it has no ledger.
+    pub fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {
         let ledger = boundary.spec.ledger()?;
         Some(ConnectionSource::from_secret(
             &self.context.client,

@@ -9,7 +9,7 @@ use fencedlock_client::{
 use fencedlock_core::{
     api::{
         BoundaryType, FencedLock, GuardMode,
-        kinds::{BoundaryTypeExt, ObserveBehaviour, needs_password_hash},
+        kinds::{ObserveBehaviour, needs_password_hash},
     },
     epoch::{Epoch, Holder, claim::claim},
 };

@@ -1,9 +1,6 @@
 //! Selects the [`ManualGuard`] for a boundary or a connection URL.
 
-use fencedlock_core::api::{
-    BoundaryType, WriteBoundarySpec,
-    kinds::{BoundaryTypeExt, is_built_in},
-};
+use fencedlock_core::api::{BoundaryType, WriteBoundarySpec, kinds::is_built_in};
 use fencedlock_store::{ConnectionSource, manual_guard::ManualGuard};
 
 use super::stores::STORES;

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use fencedlock_core::api::{BoundaryType, kinds::BoundaryTypeExt};
+use fencedlock_core::api::BoundaryType;
 use fencedlock_kubernetes::service_account::AccountStore;
 use fencedlock_store::Store;
 

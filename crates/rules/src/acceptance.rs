@@ -1,9 +1,6 @@
 //! Risk acceptances: the limits that they cover, and their expiry.
 
-use fencedlock_core::api::{
-    Fix, LimitName, REASON_TO_WRITE, ReceiverCheck, RiskAcceptance, WriteBoundarySpec,
-    kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{Fix, LimitName, REASON_TO_WRITE, RiskAcceptance, WriteBoundarySpec};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
@@ -13,11 +10,7 @@ use crate::placeholders;
 pub const EXPIRY_TO_WRITE: &str = "TODO: a time, as YYYY-MM-DDT00:00:00Z";
 
 /// Adds placeholders for the fields that a boundary's first acceptance requires, to a fix that accepts a limit.
-pub fn with_required_fields(
-    mut fix: Fix,
-    spec: &WriteBoundarySpec,
-    refuses_by: Option<ReceiverCheck>,
-) -> Fix {
+pub fn with_required_fields(mut fix: Fix, spec: &WriteBoundarySpec) -> Fix {
     let fields = fix
         .spec
         .as_deref()
@@ -38,7 +31,7 @@ pub fn with_required_fields(
         ("reason", REASON_TO_WRITE),
         ("expires", EXPIRY_TO_WRITE),
     ];
-    if spec.declares(|kind| !kind.can_refuse) && refuses_by.is_none() {
+    if spec.declares(|kind| !kind.can_refuse) && spec.refuses_by().is_none() {
         placeholders.push(("compensation", "TODO: say how the damage is repaired"));
     }
 

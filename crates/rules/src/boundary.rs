@@ -6,10 +6,8 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, LimitNameExt,
-        ProofSchedule, ReceiverCheck, WriteBoundarySpec, WriteBoundaryStatus,
-        conditions::reason,
-        kinds::{BoundaryTypeExt, FencedLockSpecExt, ObserveBehaviour, WriteBoundarySpecExt},
+        BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, ProofSchedule,
+        WriteBoundarySpec, WriteBoundaryStatus, conditions::reason, kinds::ObserveBehaviour,
     },
     epoch::Epoch,
     util::text::{and_more, shorten},
@@ -34,8 +32,6 @@ pub use super::{
 pub struct BoundaryVerdictInput<'a> {
     /// The boundary's spec.
     pub spec: &'a WriteBoundarySpec,
-    /// `spec.external.refusesBy`.
-    pub refuses_by: Option<ReceiverCheck>,
     /// Schema violations in the spec.
     pub field_errors: &'a [FieldError],
     /// The older boundary of another lock that guards the same table or object.
@@ -65,13 +61,8 @@ pub struct BoundaryEvaluation {
     pub until: Option<Timestamp>,
 }
 
-/// Methods of [`BoundaryEvaluation`] that are not part of its released API.
-pub trait BoundaryEvaluationExt {
-    fn new(verdict: BoundaryVerdict, reason: &'static str, message: impl Into<String>) -> Self;
-}
-
-impl BoundaryEvaluationExt for BoundaryEvaluation {
-    fn new(verdict: BoundaryVerdict, reason: &'static str, message: impl Into<String>) -> Self {
+impl BoundaryEvaluation {
+    pub fn new(verdict: BoundaryVerdict, reason: &'static str, message: impl Into<String>) -> Self {
         Self {
             verdict,
             reason,
@@ -327,7 +318,7 @@ fn external_with_lock(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
 fn describe_receiver(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> (String, &'static str) {
     // Shortened to leave room for other boundaries in the lock's message. The spec has the full text.
     let receiver = shorten(receiver, 80);
-    if let Some(check) = facts.refuses_by {
+    if let Some(check) = facts.spec.refuses_by() {
         let state = format!(
             "{receiver} is declared to refuse former owners itself (refusesBy: {check:?}), which the operator \
              has not tested"
@@ -349,12 +340,12 @@ fn describe_receiver(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> (Strin
 /// The verdict for a receiver at which the operator has no guard. It depends only on the risk acceptance.
 fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryEvaluation {
     let (state, remedy) = describe_receiver(facts, receiver);
-    let alternative = if facts.refuses_by.is_none() && facts.spec.declares(|kind| !kind.can_refuse)
-    {
-        ". If it does refuse former owners, say how in spec.external.refusesBy"
-    } else {
-        ""
-    };
+    let alternative =
+        if facts.spec.refuses_by().is_none() && facts.spec.declares(|kind| !kind.can_refuse) {
+            ". If it does refuse former owners, say how in spec.external.refusesBy"
+        } else {
+            ""
+        };
 
     match acceptance(facts.spec, LimitName::CannotEnforce, facts.now) {
         Acceptance::Valid(accepted) => BoundaryEvaluation {

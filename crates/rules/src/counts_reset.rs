@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use fencedlock_core::api::{BoundaryStatusAdditions, ObservedWriter, WriteBoundary};
+use fencedlock_core::api::{ObservedWriter, WriteBoundary, WriteBoundaryStatus};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
@@ -59,10 +59,10 @@ impl CountsReset {
     /// Whether `next` is the first status to show a claim since the reset. That is a reason to write it.
     pub fn has_first_claim(
         self,
-        recorded: &BoundaryStatusAdditions,
-        next: &BoundaryStatusAdditions,
+        recorded: &WriteBoundaryStatus,
+        next: &WriteBoundaryStatus,
     ) -> bool {
-        let has_claim = |status: &BoundaryStatusAdditions| {
+        let has_claim = |status: &WriteBoundaryStatus| {
             self.precedes(status.last_claim_at.as_ref().map(|time| time.0))
         };
         has_claim(next) && !has_claim(recorded)
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn only_the_first_claim_after_a_reset_is_news() {
         let at = |second| Timestamp::from_second(second).unwrap();
-        let status = |second: Option<i64>| -> BoundaryStatusAdditions {
+        let status = |second: Option<i64>| -> WriteBoundaryStatus {
             serde_json::from_value(json!({"lastClaimAt": second.map(at)})).unwrap()
         };
         let reset = CountsReset {

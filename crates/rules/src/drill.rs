@@ -13,11 +13,12 @@ use fencedlock_core::{
         BoundaryType, BoundaryVerdict, Drill, DrillProbe, FencedLock, FencedLockStatus, LockClass,
         ProbeOutcome, Verdict, WriteBoundary,
         conditions::{boundary as on_boundary, find, lock as on_lock},
-        kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
     },
     epoch::Epoch,
-    util::schemas::TimeSchema,
-    util::text::{age, and_more, format_micros, shorten},
+    util::{
+        schemas::TimeSchema,
+        text::{age, and_more, format_micros, shorten},
+    },
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;

@@ -170,7 +170,7 @@ pub fn boundary(
         && status.is_some_and(|status| status.fence.is_some());
 
     BoundaryFencing {
-        is_declared: facts.refuses_by.is_some() && guard.verdict != BoundaryVerdict::Invalid,
+        is_declared: facts.spec.refuses_by().is_some() && guard.verdict != BoundaryVerdict::Invalid,
         guard,
         gaps,
         may_still_refuse,

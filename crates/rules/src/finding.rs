@@ -5,7 +5,7 @@
 
 use fencedlock_core::{
     api::{
-        Fix, FixExt, LimitName, LimitNameExt, Problem, ProblemExt,
+        Fix, LimitName, Problem,
         conditions::{MAX_MESSAGE, reason},
     },
     util::text::and_more,

@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{
         BoundaryType, BoundaryVerdict, Contract, LockClass, TokenKind, Verdict,
         conditions::{Truth, reason},
-        kinds::{BoundaryTypeExt, DATABASE_EPOCHS_REMEDY, accepts_tokens},
+        kinds::{DATABASE_EPOCHS_REMEDY, accepts_tokens},
     },
     util::text::and_more,
 };

@@ -200,7 +200,6 @@ mod tests {
         };
         let evaluation = evaluate(&BoundaryVerdictInput {
             spec: &serde_json::from_value(spec).unwrap(),
-            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &LockState::Taken,

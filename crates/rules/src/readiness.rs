@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryType, Extended, FencedLockStatus, LimitName, Observed, ObservedWriter,
-        ProofSchedule, ServiceAccountBoundary, UnlistedWriters, Verdict, WriteBoundary,
-        WriteBoundaryStatus,
+        BoundaryType, FencedLockStatus, LimitName, Observed, ObservedWriter, ProofSchedule,
+        ServiceAccountBoundary, UnlistedWriters, Verdict, WriteBoundary, WriteBoundaryStatus,
         conditions::{boundary as on_boundary, find, reason},
-        kinds::{BoundaryTypeExt, ObserveBehaviour, WriteBoundarySpecExt},
+        kinds::ObserveBehaviour,
     },
     util::text::{age, examples},
 };
@@ -37,7 +36,7 @@ const OWNER_LOGIN: &str = "Check that each worker logs in with REDIS_URL, or wit
                            FENCEDLOCK_REDIS_PASSWORD if they are set";
 
 pub struct ReadinessInput<'a> {
-    pub boundary: &'a Extended<WriteBoundary>,
+    pub boundary: &'a WriteBoundary,
     pub lock: &'a FencedLockStatus,
     /// For a ServiceAccount boundary, what its pods show, or why they could not be read.
     pub trial: Option<&'a Result<Trial, String>>,
@@ -48,7 +47,7 @@ pub struct ReadinessInput<'a> {
 
 impl ReadinessInput<'_> {
     fn last_claim_at(&self) -> Option<Timestamp> {
-        Some(self.boundary.additions.status.last_claim_at.as_ref()?.0)
+        Some(self.boundary.status.as_ref()?.last_claim_at.as_ref()?.0)
     }
 }
 
@@ -80,7 +79,7 @@ pub fn assess(input: &ReadinessInput<'_>) -> Option<Readiness> {
 fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStatus, String> {
     let WriteBoundary {
         metadata, status, ..
-    } = &input.boundary.object;
+    } = &input.boundary;
     let status = status
         .as_ref()
         .filter(|status| status.observed_generation == metadata.generation);
@@ -109,7 +108,7 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
 }
 
 fn from_observation(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
-    let mut problems = input.boundary.additions.status.problems.iter();
+    let mut problems = status.problems.iter();
     if problems.any(|problem| problem.reason == reason::TARGET_SHARED) {
         return Readiness::Unknown(
             "another lock's workers write its tables with the same role (TargetShared): fix that first".to_owned(),
@@ -176,7 +175,7 @@ fn unlisted_logins(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> 
 
     // An outdated CRD drops the list, and the condition names only the first logins.
     let Some(UnlistedWriters { count, names, .. }) =
-        &input.boundary.additions.status.unlisted_writers
+        &input.boundary.status.as_ref()?.unlisted_writers
     else {
         return Some(format!("unlisted logins: {}", condition.message));
     };

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Extended, Fenced, FencedLock, FencedLockStatus, Problem, ProofSchedule,
-        Verdict, WriteBoundary, WriteBoundaryStatus,
+        BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, Problem, ProofSchedule, Verdict,
+        WriteBoundary, WriteBoundaryStatus,
         conditions::{Truth, boundary as on_boundary, find, lock as on_lock, reason},
     },
     util::text::age,
@@ -30,7 +30,7 @@ pub type Expired = BTreeMap<String, &'static str>;
 /// The lock's status without the good verdicts whose proof or risk acceptance has expired by `now`.
 pub fn as_of(
     lock: &FencedLock,
-    boundaries: &[Extended<WriteBoundary>],
+    boundaries: &[WriteBoundary],
     now: Timestamp,
 ) -> (FencedLockStatus, Expired) {
     let mut status = lock.status.clone().unwrap_or_default();
@@ -94,7 +94,7 @@ pub fn as_of(
 /// not accepted, and does not change when an acceptance expires.
 fn has_current_proofs(
     status: &FencedLockStatus,
-    boundaries: &[Extended<WriteBoundary>],
+    boundaries: &[WriteBoundary],
     now: Timestamp,
 ) -> bool {
     status
@@ -290,7 +290,6 @@ fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {
     // lock's.
     let facts = boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
-        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &LockState::by(None),

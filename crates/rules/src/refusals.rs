@@ -6,10 +6,7 @@
 use std::cmp::Reverse;
 
 use fencedlock_core::{
-    api::{
-        Fix, FixExt, Problem, ProblemExt, RefusalCause, RefusalGroup, SqlTables, WriteBoundary,
-        conditions::reason, kinds::WriteBoundarySpecExt,
-    },
+    api::{Fix, Problem, RefusalCause, RefusalGroup, SqlTables, WriteBoundary, conditions::reason},
     epoch::Epoch,
     util::text::plural,
 };

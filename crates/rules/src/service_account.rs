@@ -2,12 +2,8 @@
 //! offline audit share these rules.
 
 use fencedlock_core::{
-    api::{
-        Coverage, LimitName, NameList, NameListExt, WriteBoundarySpec, WriteException,
-        kinds::WriteBoundarySpecExt,
-    },
+    api::{Coverage, LimitName, NameList, WriteBoundarySpec, WriteException},
     util::text::shorten,
-    with_fields,
 };
 
 use super::coverage::qualified_resource;
@@ -80,7 +76,7 @@ pub fn coverage(
         .iter()
         .filter_map(|exempt| exempt.user.clone().or_else(|| exempt.group.clone()));
 
-    Some(with_fields!(Coverage {
+    Some(Coverage {
         scope: "Kubernetes API".to_owned(),
         writers: vec![format!("{pod_namespace}/{}", account.name)],
         not_checked: None,
@@ -90,7 +86,7 @@ pub fn coverage(
         uncovered: None,
         awaiting_proof: None,
         exempt: NameList::new(exempt),
-    }))
+    })
 }
 
 /// Formats the objects of an exception as `RESOURCE[.GROUP][/SUBRESOURCE]:[NAMESPACE/]NAME`.

@@ -3,10 +3,7 @@
 //! Each guard demands its own lock's claim from that role, so it refuses the other lock's workers. No stale write
 //! lands, and workers that own both locks are not refused, so this is a problem and affects no verdict.
 
-use fencedlock_core::api::{
-    Fix, FixExt, Problem, ProblemExt, SqlTables, WriteBoundary, conditions::reason,
-    kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{Fix, Problem, SqlTables, WriteBoundary, conditions::reason};
 use kube::ResourceExt;
 use serde_json::json;
 

@@ -96,7 +96,6 @@ pub fn difference(before: &Value, after: &Value) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::FixExt;
 
     use super::*;
 

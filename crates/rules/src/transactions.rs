@@ -5,14 +5,7 @@
 
 use std::borrow::Cow;
 
-use fencedlock_core::{
-    api::{
-        BoundarySpecAdditions, Coverage, FencedLockSpec, LimitName, NameList, NameListExt,
-        WriteBoundarySpec,
-        kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
-    },
-    with_fields,
-};
+use fencedlock_core::api::{Coverage, FencedLockSpec, LimitName, NameList, WriteBoundarySpec};
 
 use crate::{evidence::Evidence, finding::Finding, schema::FieldError};
 
@@ -22,9 +15,12 @@ const UNCHECKED_WRITES: &str = "only the transactions that a worker library chec
     spec.riskAcceptance.covers";
 
 /// Whether the boundary has `transactions`, with or without tables.
-pub fn are_declared(spec: &WriteBoundarySpec, additions: &BoundarySpecAdditions) -> bool {
+pub fn are_declared(spec: &WriteBoundarySpec) -> bool {
     spec.only_checks_transactions()
-        || additions.postgres.transactions.is_some()
+        || spec
+            .postgres
+            .as_ref()
+            .is_some_and(|postgres| postgres.transactions.is_some())
         || spec
             .mysql
             .as_ref()
@@ -33,14 +29,10 @@ pub fn are_declared(spec: &WriteBoundarySpec, additions: &BoundarySpecAdditions)
 
 /// The error of a boundary with `transactions` whose lock has no keys. The schema cannot express this rule, because
 /// it concerns two objects.
-pub fn lock_error(
-    lock: &FencedLockSpec,
-    spec: &WriteBoundarySpec,
-    additions: &BoundarySpecAdditions,
-) -> Option<FieldError> {
+pub fn lock_error(lock: &FencedLockSpec, spec: &WriteBoundarySpec) -> Option<FieldError> {
     let sql = spec
         .sql_tables()
-        .filter(|_| are_declared(spec, additions) && !lock.is_keyed_at(spec))?;
+        .filter(|_| are_declared(spec) && !lock.is_keyed_at(spec))?;
     Some(FieldError {
         path: format!("{}.transactions", sql.field),
         message: format!(
@@ -73,24 +65,22 @@ pub fn coverage(spec: &WriteBoundarySpec) -> Option<Coverage> {
     let sql = spec
         .sql_tables()
         .filter(|_| spec.only_checks_transactions())?;
-    Some(with_fields!(Coverage {
+    Some(Coverage {
         scope: "checked transactions in this database; no table has a trigger".to_owned(),
         writers: sql.writers.to_vec(),
         guarded: NameList::new(["every write in a checked transaction".to_owned()]),
         exempt: NameList::new(
             ["every other write".to_owned()]
                 .into_iter()
-                .chain(spec.exempt_entries())
+                .chain(spec.exempt_entries()),
         ),
         ..Coverage::default()
-    }))
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{
-        BoundaryVerdict, Contract, Extended, WriteBoundary, conditions::reason,
-    };
+    use fencedlock_core::api::{BoundaryVerdict, Contract, WriteBoundary, conditions::reason};
     use k8s_openapi::jiff::Timestamp;
     use serde_json::{Value, json};
 
@@ -106,7 +96,7 @@ mod tests {
         (type_, field): (&str, &str),
         mut section: Value,
         covers: &[&str],
-    ) -> Extended<WriteBoundary> {
+    ) -> WriteBoundary {
         section["writerUsers"] = json!(["app"]);
         let accepted = json!({"covers": covers, "acceptedBy": "x", "reason": "r", "expires": "2100-01-01T00:00:00Z"});
         let spec = json!({"lockRef": {"name": "a"}, "type": type_, "mode": "Enforce", field: section,
@@ -152,11 +142,10 @@ mod tests {
                     (BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED),
                 ),
             ] {
-                let spec = &boundary(store, section, covers).object.spec;
+                let spec = &boundary(store, section, covers).spec;
                 let (field_errors, lock) = (&[], &LockState::Taken);
                 let facts = BoundaryVerdictInput {
                     spec,
-                    refuses_by: None,
                     field_errors,
                     target_shared: None,
                     lock,
@@ -198,8 +187,7 @@ mod tests {
             for store in STORES {
                 let path = |section| {
                     let boundary = boundary(store, section, &[]);
-                    lock_error(&lock, &boundary.spec, &boundary.additions.spec)
-                        .map(|error| error.path)
+                    lock_error(&lock, &boundary.spec).map(|error| error.path)
                 };
                 let expected = (!has_keys).then(|| format!("spec.{}.transactions", store.1));
                 assert_eq!(

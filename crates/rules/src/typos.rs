@@ -2,7 +2,7 @@
 //!
 //! Start with [`nearest`]. A correction is a guess, so its fix has a caution.
 
-use fencedlock_core::api::{Fix, FixExt, Problem, ProblemExt, SqlTables, conditions::reason};
+use fencedlock_core::api::{Fix, Problem, SqlTables, conditions::reason};
 
 use crate::spec_changes::pointer;
 
@@ -186,7 +186,7 @@ pub fn of_roles(field: &str, declared: &[String], known: &KnownNames) -> Vec<Pro
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{PostgresBoundary, PostgresBoundaryExt};
+    use fencedlock_core::api::PostgresBoundary;
     use serde_json::json;
 
     use super::*;

@@ -45,19 +45,9 @@ pub enum ConnectionSource {
     },
 }
 
-/// Methods of [`ConnectionSource`] that are not part of its released API.
-pub trait ConnectionSourceExt {
+impl ConnectionSource {
     /// The settings for a server whose URL is in a Secret in the boundary's namespace.
-    fn from_secret(
-        client: &Client,
-        namespace: &str,
-        connection: &Connection,
-        field: &'static str,
-    ) -> Self;
-}
-
-impl ConnectionSourceExt for ConnectionSource {
-    fn from_secret(
+    pub fn from_secret(
         client: &Client,
         namespace: &str,
         connection: &Connection,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{Extended, FencedLock, Ledger, Problem, WriteBoundary},
+    api::{FencedLock, Ledger, Problem, WriteBoundary},
     epoch::{Epoch, EpochFloor},
 };
 use fencedlock_rules::{SetupFault, ledger::Counts};
@@ -256,18 +256,18 @@ pub trait Backends: Send + Sync + fmt::Debug {
     /// may depend on the lock's coordinator; `lock` is `None` if it is missing or malformed.
     fn backend(
         &self,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>>;
 
     /// Returns a backend for calls that change nothing, and so do not need the lock.
-    fn reader(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn Backend>> {
+    fn reader(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
         self.backend(boundary, None)
     }
 
     /// Returns the backend for [`Backend::open`]. It keeps the login that the boundary's other backends last used,
     /// and falls back to it if the Secret is gone.
-    fn opener(&self, boundary: &Extended<WriteBoundary>) -> Option<Arc<dyn Backend>> {
+    fn opener(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
         self.backend(boundary, None)
     }
 

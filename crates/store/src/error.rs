@@ -3,7 +3,7 @@
 
 use std::{error::Error, fmt, io, sync::Arc, time::Duration};
 
-use fencedlock_core::api::{Fix, Problem, ProblemExt};
+use fencedlock_core::api::{Fix, Problem};
 use fencedlock_rules::SetupFault;
 use rustls::CertificateError;
 

@@ -44,7 +44,7 @@ pub use cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest};
 pub use error::StoreError;
 pub use fence::{Activation, Fence, Owner, admits, step};
 pub use identity::OperatorIdentity;
-pub use logins::{RefusedLogins, RefusedLoginsExt};
+pub use logins::RefusedLogins;
 pub use permissions::PermissionReader;
 pub use proof::examination::{Examination, ExamineError};
 pub use replication::Replication;

@@ -1,7 +1,7 @@
 //! The logins of a SQL database whose writes mode Enforce refuses unless they carry a claim.
 
 use fencedlock_core::{
-    api::{Fix, FixExt, Problem, ProblemExt, conditions::reason},
+    api::{Fix, Problem, conditions::reason},
     util::text::{and_more, examples},
 };
 use fencedlock_rules::{
@@ -25,23 +25,10 @@ pub struct RefusedLogins {
     pub unlisted: Vec<String>,
 }
 
-/// Methods of [`RefusedLogins`] that are not part of its released API.
-pub trait RefusedLoginsExt {
+impl RefusedLogins {
     /// The problem of a boundary in mode Observe. `store` is the field of its type, such as `postgres`. The fix
     /// leaves out the logins that can bypass the guard, which are rarely applications.
-    fn problem(
-        &self,
-        store: &str,
-        has_shared_tables: bool,
-        bypasses: &[Finding],
-    ) -> Option<Problem>;
-
-    /// The note of a boundary that enforces on shared tables. `field` is the path of `sharedWith`.
-    fn note(&self, field: &str) -> Option<String>;
-}
-
-impl RefusedLoginsExt for RefusedLogins {
-    fn problem(
+    pub fn problem(
         &self,
         store: &str,
         has_shared_tables: bool,
@@ -72,7 +59,8 @@ impl RefusedLoginsExt for RefusedLogins {
         )
     }
 
-    fn note(&self, field: &str) -> Option<String> {
+    /// The note of a boundary that enforces on shared tables. `field` is the path of `sharedWith`.
+    pub fn note(&self, field: &str) -> Option<String> {
         (!self.unlisted.is_empty()).then(|| {
             format!(
                 "mode Enforce refuses the writes of {}: add each login that needs no claim to {field}",

@@ -1,6 +1,6 @@
 //! The interface for setting up and removing a guard without the operator (`fencedlock guard`).
 
-use fencedlock_core::api::{Extended, WriteBoundary};
+use fencedlock_core::api::WriteBoundary;
 use futures::future::BoxFuture;
 
 use super::access::ConnectionSource;
@@ -8,7 +8,7 @@ use super::access::ConnectionSource;
 /// The input of a set-up script.
 pub struct SetupRequest<'a> {
     /// The boundary, whose namespace must be set.
-    pub boundary: &'a Extended<WriteBoundary>,
+    pub boundary: &'a WriteBoundary,
     /// The role or user that the operator logs in as.
     pub operator: &'a str,
     /// Whether the lock is outside Kubernetes, so that its owners take the fence themselves.

@@ -3,10 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::api::{
-    Extended, FencedLock, Problem, ProblemExt, WriteBoundary, conditions::reason,
-    kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{FencedLock, Problem, WriteBoundary, conditions::reason};
 use fencedlock_rules::{
     coverage::{self, Guard, GuardId, Permissions, Target},
     problems::predicted::StoreReading,
@@ -33,7 +30,7 @@ impl Preview {
     /// Prepares the read. `lock` is `None` if it is missing.
     pub fn read(
         backends: &dyn Backends,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
         timeout: Duration,
     ) -> BoxFuture<'static, Self> {
@@ -41,7 +38,7 @@ impl Preview {
         let reader = backends
             .permission_reader(boundary, lock)
             .filter(|_| !boundary.spec.only_checks_transactions());
-        let boundary = boundary.object.clone();
+        let boundary = boundary.clone();
 
         Box::pin(async move {
             let mut preview = Self::default();

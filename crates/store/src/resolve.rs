@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use fencedlock_core::{
-    api::{ConnectionSpec, ConnectionTls, Fix, FixExt, TlsMode},
+    api::{ConnectionSpec, ConnectionTls, Fix, TlsMode},
     util::text::examples,
 };
 use fencedlock_rules::{SetupFault, spec_changes::pointer, typos};

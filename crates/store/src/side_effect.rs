@@ -3,7 +3,7 @@
 //! A backend does not install a guard with a [`SideEffect`] that is not accepted. If the guard is installed already,
 //! the backend only reports the effect.
 
-use fencedlock_core::api::{BoundarySpecAdditions, Fix, FixExt, conditions::reason};
+use fencedlock_core::api::{Fix, conditions::reason};
 use fencedlock_rules::finding::{Finding, Obstacle, Reason};
 use serde_json::json;
 
@@ -17,10 +17,8 @@ pub struct SideEffect {
 }
 
 impl SideEffect {
-    pub fn is_accepted(&self, spec: &BoundarySpecAdditions) -> bool {
-        spec.accept_side_effects
-            .iter()
-            .any(|accepted| accepted == self.name)
+    pub fn is_accepted(&self, accepted: &[String]) -> bool {
+        accepted.iter().any(|name| name == self.name)
     }
 
     /// Explains why the guard is not installed. The field comes first, because conditions truncate long causes.

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, sync::Arc};
 
-use fencedlock_core::api::{Extended, FencedLock, Ledger, WriteBoundary};
+use fencedlock_core::api::{FencedLock, Ledger, WriteBoundary};
 use futures::future::BoxFuture;
 use kube::Client;
 
@@ -38,7 +38,7 @@ pub trait Store: Send + Sync {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>>;
 

@@ -3,10 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencedlock_core::{
-    api::{Fix, FixExt},
-    util::text::examples,
-};
+use fencedlock_core::{api::Fix, util::text::examples};
 use fencedlock_rules::finding::{Finding, FindingSubject};
 
 /// A privilege that a role holds directly or through membership.

@@ -9,7 +9,7 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{BoundarySpecAdditions, WriteBoundary},
+    api::WriteBoundary,
     epoch::{Epoch, Holder},
 };
 use fencedlock_mysql::MySql;
@@ -463,11 +463,6 @@ pub fn enter(claims: &str) -> String {
 pub fn backend_at(url: String, authorities: Option<Vec<u8>>, boundary: &Value) -> MySql {
     let boundary: WriteBoundary = serde_json::from_value(boundary.clone()).unwrap();
     MySql::new(ConnectionSource::Given { url, authorities }, &boundary).unwrap()
-}
-
-/// The additions of a boundary that may be installed on a server with replicas.
-pub fn accepting_replicas() -> BoundarySpecAdditions {
-    serde_json::from_value(json!({"acceptSideEffects": ["FilteredReplicas"]})).unwrap()
 }
 
 pub fn fencedlock() -> Command {

@@ -13,6 +13,7 @@
 )]
 
 mod build_output;
+pub mod json;
 mod port;
 pub mod process;
 pub mod project;

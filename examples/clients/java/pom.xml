@@ -17,7 +17,7 @@
     <dependency>
       <groupId>dev.fencedlock</groupId>
       <artifactId>fencedlock</artifactId>
-      <version>0.1.2</version>
+      <version>0.2.0</version>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>

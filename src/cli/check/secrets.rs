@@ -3,9 +3,7 @@
 use std::{collections::BTreeMap, future, str::FromStr};
 
 use fencedlock_client::apiserver;
-use fencedlock_core::api::{
-    StoreIdExt, WriteBoundarySpec, kinds::WriteBoundarySpecExt, subject::Subject,
-};
+use fencedlock_core::api::{WriteBoundarySpec, subject::Subject};
 use fencedlock_operator::preflight;
 use fencedlock_rules::rbac::{RbacPermission, allows};
 use http::{Request, Response, StatusCode};

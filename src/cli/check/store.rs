@@ -5,9 +5,7 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_core::api::{
-    BoundaryVerdict, Extended, FencedLock, Problem, WriteBoundary, kinds::BoundaryTypeExt,
-};
+use fencedlock_core::api::{BoundaryVerdict, FencedLock, Problem, WriteBoundary};
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_rules::{
     SetupFault,
@@ -55,7 +53,7 @@ impl Stores<'_> {
     pub(super) async fn read(
         &mut self,
         namespace: &Namespace,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
     ) -> (StoreReading, Omissions) {
         let (home, account) = self.operator;
         let mut reading = StoreReading {
@@ -123,7 +121,7 @@ impl Stores<'_> {
     async fn read_store(
         &mut self,
         namespace: &Namespace,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         names: &[&str],
         reading: &mut StoreReading,
         omitted: &mut Omissions,
@@ -170,7 +168,7 @@ impl Stores<'_> {
     /// Diagnoses a guard in the API server.
     async fn read_cluster(
         &self,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Result<ClusterDiagnosis, String> {
         // With a wrong guess, the policies would seem altered, and the real operator would be a bypass.
@@ -264,7 +262,7 @@ fn guards(
 fn guard_with_ids(
     backends: &BuiltInBackends,
     name: &str,
-    boundary: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
 ) -> (Vec<GuardId>, Guard) {
     let mut ids = coverage::declared_ids(name, &boundary.name_any(), &boundary.spec);
     let reader = has_database_guard(boundary)

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use fencedlock_client::apiserver;
 use fencedlock_core::api::{
-    Extended, FencedLock, Fix, Problem, ProblemExt, WriteBoundary, conditions::reason, named_lock,
+    FencedLock, Fix, Problem, WriteBoundary, conditions::reason, named_lock,
 };
 use fencedlock_init::NamespacedName;
 use fencedlock_registry::BuiltInBackends;
@@ -264,7 +264,7 @@ impl Trial<'_> {
         }
 
         for boundary in &namespace.boundaries {
-            let name = boundary.object.metadata.name.clone().unwrap_or_default();
+            let name = boundary.metadata.name.clone().unwrap_or_default();
             let key = (BOUNDARY, name);
             if is_from_manifest(given, &key) {
                 let (reading, omitted) = stores.read(&namespace, boundary).await;
@@ -325,8 +325,8 @@ fn parse_into(
     let parsed = if kind == LOCK {
         FencedLock::deserialize(object).map(|lock| namespace.locks.push(lock))
     } else {
-        Extended::<WriteBoundary>::deserialize(object).map(|mut boundary| {
-            stores.redirect(&mut boundary.object);
+        WriteBoundary::deserialize(object).map(|mut boundary| {
+            stores.redirect(&mut boundary);
             namespace.boundaries.push(boundary);
         })
     };

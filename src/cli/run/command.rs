@@ -9,9 +9,8 @@ use std::{
 use fencedlock_admin::child_process::{ChildProcess, Signals, exit_code, start};
 use fencedlock_client::lease::{
     acquire::Timing,
-    elect::ElectorExt,
     error_message,
-    hold::{Hold, LEASE_LOST, Lock, LockExt, Progress, hold_with},
+    hold::{Hold, LEASE_LOST, Lock, Progress, hold_with},
 };
 use fencedlock_core::{
     api::{FencedLock, ShortDuration},

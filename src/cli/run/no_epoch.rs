@@ -4,9 +4,7 @@ use fencedlock_client::{
     apiserver,
     lease::{error_message, hold::Lock},
 };
-use fencedlock_core::api::{
-    FencedLock, GuardMode, LockClass, WriteBoundary, kinds::BoundaryTypeExt,
-};
+use fencedlock_core::api::{FencedLock, GuardMode, LockClass, WriteBoundary};
 use kube::{Api, Client, ResourceExt, api::ListParams};
 
 /// Succeeds if the lock is efficiency-only or only observes. Reads the specs, because the status is stale

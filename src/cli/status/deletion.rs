@@ -1,18 +1,18 @@
 //! Says what deleting an enforcing boundary would do. Pure.
 
 use fencedlock_core::api::{
-    DeletionPolicy, Extended, GuardMode, WriteBoundary,
-    kinds::{AfterDeletion, BoundaryTypeExt, WriteBoundarySpecExt, fences_account},
+    DeletionPolicy, GuardMode, WriteBoundary,
+    kinds::{AfterDeletion, fences_account},
 };
 
 /// `None` unless the boundary has a guard that enforces.
-pub(super) fn consequence(boundary: &Extended<WriteBoundary>) -> Option<String> {
+pub(super) fn consequence(boundary: &WriteBoundary) -> Option<String> {
     let spec = &boundary.spec;
     spec.guard_mode()
         .filter(|mode| *mode == GuardMode::Enforce)?;
 
     let kind = spec.type_.kind();
-    let policy = boundary.additions.spec.deletion_policy;
+    let policy = boundary.spec.deletion_policy;
     let text = if policy == Some(DeletionPolicy::Open) {
         "the guard opens, also if the lock is deleted, so the application keeps writing (deletionPolicy: Open)"
     } else if kind.after_deletion == AfterDeletion::Opens {
@@ -40,7 +40,7 @@ mod tests {
 
     fn describe(type_: &str, mode: &str, policy: Option<&str>) -> Option<String> {
         let spec: Value = json!({"lockRef": {"name": "a"}, "type": type_, "mode": mode, "deletionPolicy": policy});
-        let boundary: Extended<WriteBoundary> =
+        let boundary: WriteBoundary =
             serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
         consequence(&boundary)
     }

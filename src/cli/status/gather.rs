@@ -6,7 +6,7 @@ use fencedlock_admin::get_lock;
 use fencedlock_audit::scan;
 use fencedlock_client::{apiserver, lease::dated_lease::DatedLease};
 use fencedlock_core::{
-    api::{Extended, FencedLock, WriteBoundary},
+    api::{FencedLock, WriteBoundary},
     epoch::term::LeaseView,
 };
 use fencedlock_rules::{
@@ -24,9 +24,9 @@ use crate::cli::{failure::Failure, support::object_name::ObjectName};
 
 /// A lock and the related objects to display.
 pub(super) struct LockDetails {
-    pub(super) lock: Extended<FencedLock>,
+    pub(super) lock: FencedLock,
     /// The lock's boundaries. The verdict is withdrawn from any whose guard is not in force.
-    pub(super) boundaries: Vec<Extended<WriteBoundary>>,
+    pub(super) boundaries: Vec<WriteBoundary>,
     /// Reasons to distrust the statuses, such as a stopped operator or a missing guard.
     pub(super) notes: Vec<Note>,
     pub(super) lease: Result<Option<LeaseView>, String>,
@@ -42,8 +42,8 @@ pub(super) struct LockDetails {
 impl LockDetails {
     /// A lock with its boundaries and its Lease, without the checks for an outdated status.
     pub(super) fn new(
-        lock: Extended<FencedLock>,
-        boundaries: Vec<Extended<WriteBoundary>>,
+        lock: FencedLock,
+        boundaries: Vec<WriteBoundary>,
         lease: Result<Option<DatedLease>, String>,
     ) -> Self {
         let expired_at = lease.iter().flatten().find_map(DatedLease::expired_at);
@@ -65,14 +65,14 @@ impl LockDetails {
         }
     }
 
-    pub(super) fn boundary(&self, name: &str) -> Option<&Extended<WriteBoundary>> {
+    pub(super) fn boundary(&self, name: &str) -> Option<&WriteBoundary> {
         self.boundaries
             .iter()
             .find(|boundary| boundary.name_any() == name)
     }
 
     pub(super) fn checked_at(&self, boundary: &str) -> Option<Timestamp> {
-        let status = &self.boundary(boundary)?.additions.status;
+        let status = self.boundary(boundary)?.status.as_ref()?;
         Some(status.checked_at.as_ref()?.0)
     }
 }
@@ -121,11 +121,11 @@ pub(super) async fn gather(
     namespace: &str,
     name: &str,
 ) -> Result<LockDetails, Failure> {
-    let lock: Extended<FencedLock> = get_lock(&client, namespace, name).await?;
+    let lock: FencedLock = get_lock(&client, namespace, name).await?;
 
     // Boundaries and Events are optional: without permission to list them, the rest is still useful.
     let mut list_errors = Vec::new();
-    let api = Api::<Extended<WriteBoundary>>::namespaced(client.clone(), namespace);
+    let api = Api::<WriteBoundary>::namespaced(client.clone(), namespace);
     let mut boundaries = items_or_note(
         "WriteBoundaries",
         api.list(&ListParams::default()).await,
@@ -246,10 +246,10 @@ fn last_status_writes(locks: &[LockDetails]) -> BTreeMap<String, Option<Timestam
 fn withdraw_verdicts(installation: &Installation, details: &mut LockDetails) {
     for boundary in &mut details.boundaries {
         if let Some(guard) = admission_guard(&details.lock, boundary)
-            && let Some(status) = &mut boundary.object.status
+            && let Some(status) = &mut boundary.status
             && installation.correct(&guard, status)
         {
-            boundary.additions.status.checked_at = Some(Time(Timestamp::now()));
+            status.checked_at = Some(Time(Timestamp::now()));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_client::{apiserver, lease::dated_lease::DatedLease};
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::installation::Note;
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::{
@@ -104,7 +104,7 @@ impl Listing {
 
 /// The boundaries and Leases that the listed locks may refer to.
 struct Related {
-    boundaries: BTreeMap<Key, Extended<WriteBoundary>>,
+    boundaries: BTreeMap<Key, WriteBoundary>,
     /// The names of the boundaries that refer to each lock.
     referring: BTreeMap<Key, Vec<String>>,
     leases: Result<BTreeMap<Key, DatedLease>, String>,
@@ -131,7 +131,7 @@ impl Related {
         );
         notes.extend(leases.as_ref().err().map(|cause| unread("Leases", cause)));
 
-        let boundaries: BTreeMap<_, Extended<WriteBoundary>> = boundaries
+        let boundaries: BTreeMap<_, WriteBoundary> = boundaries
             .into_iter()
             .flatten()
             .filter_map(|object| Some((key(&object), object.try_parse().ok()?)))
@@ -157,7 +157,7 @@ impl Related {
     }
 
     /// Joins a lock with its Lease, and with the boundaries that it lists or that refer to it.
-    fn details(&self, lock: Extended<FencedLock>) -> LockDetails {
+    fn details(&self, lock: FencedLock) -> LockDetails {
         let sibling = |name: &String| (lock.namespace().unwrap_or_default(), name.clone());
         let names: BTreeSet<_> = self
             .referring

@@ -5,10 +5,8 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
 use fencedlock_core::{
     api::{
-        Extended, Fenced, FencedLock, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem,
-        ProblemExt, Verdict, WriteBoundary,
-        conditions::reason,
-        kinds::{ObserveBehaviour, WriteBoundarySpecExt},
+        Fenced, FencedLock, FencedLockStatus, Fix, LimitName, LockClass, Problem, Verdict,
+        WriteBoundary, conditions::reason, kinds::ObserveBehaviour,
     },
     util::text::{age, printable, shell_quoted},
 };
@@ -37,15 +35,16 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
         let name = Some(&entry.name);
         match details.boundary(&entry.name) {
             Some(boundary) if boundary.spec.lock_ref.name == details.lock.name_any() => {
-                inherited.extend(problems::current(
-                    boundary,
-                    &boundary.additions.status.problems,
-                ));
+                inherited.extend(problems::current(boundary));
             }
             // The boundary could not be read, or refers to another lock. The lock's status repeats its most urgent
             // problems.
             _ => {
-                let recorded = details.lock.additions.status.problems.iter();
+                let recorded = details
+                    .lock
+                    .status
+                    .iter()
+                    .flat_map(|status| &status.problems);
                 inherited.extend(
                     recorded
                         .filter(|problem| problem.boundary.as_ref() == name)
@@ -165,7 +164,7 @@ pub(super) fn readiness(
 /// The boundary's name, and whether mode Enforce is safe there. `None` unless it is in mode Observe.
 fn boundary_readiness(
     details: &LockDetails,
-    boundary: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     status: &FencedLockStatus,
     since: Option<Duration>,
     now: Timestamp,

@@ -5,11 +5,9 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_audit::table;
 use fencedlock_core::{
     api::{
-        BoundaryAdditions, BoundaryStatus, BoundaryVerdict, Coverage, CoverageExt, Extended,
-        FencedLockStatus, InFlight, Observed, ObservedWriter, OwnerGrant, Refuse,
-        ServiceAccountBoundary, Verdict, WriteBoundary,
+        BoundaryStatus, BoundaryVerdict, Coverage, FencedLockStatus, InFlight, Observed,
+        ObservedWriter, OwnerGrant, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
         conditions::{find, lock as on_lock, reason},
-        kinds::WriteBoundarySpecExt,
     },
     epoch::{recorded::GrantState, term::LeaseView},
     util::text::{age, plural, printable, shorten},
@@ -181,7 +179,12 @@ fn verdict(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> 
         {
             let _ = write!(text, ", checked {} ago", age(checked, now));
         }
-    } else if let Some(until) = &details.lock.additions.status.valid_until {
+    } else if let Some(until) = details
+        .lock
+        .status
+        .as_ref()
+        .and_then(|status| status.valid_until.as_ref())
+    {
         let _ = write!(text, ", valid until {}", until.0);
     }
 
@@ -409,13 +412,13 @@ fn boundary_row(
 }
 
 /// The coverage and the last claim of a boundary, the reasons for its harmless targets, and its counts in mode Observe.
-fn boundary_details(boundary: &Extended<WriteBoundary>, now: Timestamp) -> String {
+fn boundary_details(boundary: &WriteBoundary, now: Timestamp) -> String {
     let Some(status) = &boundary.status else {
         return String::new();
     };
 
     let mut rows: Vec<_> = status.coverage.iter().flat_map(Coverage::rows).collect();
-    rows.extend(last_claim(&boundary.additions, now).map(|text| ("Last claim", text)));
+    rows.extend(last_claim(boundary, now).map(|text| ("Last claim", text)));
     rows.extend(
         status
             .keys
@@ -454,12 +457,16 @@ fn boundary_details(boundary: &Extended<WriteBoundary>, now: Timestamp) -> Strin
     text
 }
 
-fn last_claim(additions: &BoundaryAdditions, now: Timestamp) -> Option<String> {
-    let expected = additions
+fn last_claim(boundary: &WriteBoundary, now: Timestamp) -> Option<String> {
+    let expected = boundary
         .spec
         .expect_claims_every
         .map(|every| format!(", expected every {every}"));
-    let seen = match &additions.status.last_claim_at {
+    let seen = match boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.last_claim_at.as_ref())
+    {
         Some(at) => format!(
             "{} ago, as of the last proof (fencedlock drill repeats it)",
             age(at.0, now)
@@ -558,7 +565,13 @@ fn refused_writes(details: &LockDetails, now: Timestamp) -> String {
         .filter(|boundary| boundary.spec.lock_ref.name == details.lock.name_any());
     let history = refusals::history(own.map(|boundary| {
         let name = boundary.metadata.name.as_deref().unwrap_or_default();
-        (name, &boundary.additions.status.refusals[..])
+        (
+            name,
+            boundary
+                .status
+                .as_ref()
+                .map_or(&[][..], |status| &status.refusals),
+        )
     }));
 
     let rows: Vec<_> = history
@@ -797,7 +810,7 @@ mod tests {
             "metadata": {"name": "db"},
             "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "expectClaimsEvery": "25h"},
             "status": {"checkedAt": "2026-12-01T11:59:18Z", "lastClaimAt": "2026-12-01T09:00:00Z"}});
-        let boundary: Extended<WriteBoundary> = serde_json::from_value(boundary).unwrap();
+        let boundary: WriteBoundary = serde_json::from_value(boundary).unwrap();
         let details = LockDetails {
             lock: serde_json::from_value(lock).unwrap(),
             boundaries: vec![boundary],

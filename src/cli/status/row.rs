@@ -1,7 +1,7 @@
 //! One lock in a list: its cells, and the object with its current status. Pure.
 
 use fencedlock_core::{
-    api::{Verdict, conditions::reason},
+    api::{FencedLockStatus, Verdict, conditions::reason},
     util::text::age,
 };
 use fencedlock_rules::{
@@ -72,11 +72,11 @@ pub(super) struct Row {
 
 impl Row {
     pub(super) fn new(details: &LockDetails, now: Timestamp) -> Self {
-        let (status, _) = render::current_status(details, now);
+        let (mut status, _) = render::current_status(details, now);
         let mut lock = details.lock.clone();
-        lock.additions.status.fenced_as = fenced::fenced_as(&status).map(str::to_owned);
+        status.fenced_as = fenced::fenced_as(&status).map(str::to_owned);
         if status.verdict < Some(Verdict::RiskAccepted) {
-            lock.additions.status.valid_until = None;
+            status.valid_until = None;
         }
 
         let owner = status.owner.as_ref();
@@ -102,19 +102,12 @@ impl Row {
             Cell::text(status.boundary_summary.as_ref()),
             Cell::age(owner.map(|owner| owner.since.0)),
             Cell::text(owner.and_then(|owner| owner.waits_for.as_ref())),
-            Cell::text(
-                lock.additions
-                    .status
-                    .valid_until
-                    .as_ref()
-                    .map(|time| time.0),
-            ),
+            Cell::text(status.valid_until.as_ref().map(|time| time.0)),
             Cell::text(message),
         ];
 
-        lock.object.metadata.managed_fields = None;
-        lock.object.status = Some(status);
-        lock.additions.status.problems = problems;
+        lock.metadata.managed_fields = None;
+        lock.status = Some(FencedLockStatus { problems, ..status });
         Self {
             namespace: lock.namespace().unwrap_or_default(),
             name: lock.name_any(),

@@ -1,7 +1,7 @@
 //! Selects one WriteBoundary from a manifest file, for the commands that print its set-up script.
 
 use fencedlock_audit::manifests::boundaries;
-use fencedlock_core::api::{Extended, WriteBoundary, WriteBoundarySpec};
+use fencedlock_core::api::{WriteBoundary, WriteBoundarySpec};
 use kube::ResourceExt;
 
 use crate::cli::failure::Failure;
@@ -26,7 +26,7 @@ impl BoundarySelector {
         &self,
         filter: impl Fn(&WriteBoundarySpec) -> bool,
         description: &str,
-    ) -> Result<Extended<WriteBoundary>, Failure> {
+    ) -> Result<WriteBoundary, Failure> {
         let path = &self.path;
         let mut matches = boundaries::load(path, self.boundary.as_deref(), &self.namespace)?;
         matches.retain(|boundary| filter(&boundary.spec));

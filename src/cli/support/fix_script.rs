@@ -443,8 +443,6 @@ fn helm_values(entries: &[Entry<'_>]) -> Vec<String> {
 mod tests {
     use std::process::Command;
 
-    use fencedlock_core::api::{FixExt, ProblemExt};
-
     use super::*;
 
     fn render_fixes(place: Option<&str>, fixes: Vec<Option<Fix>>) -> String {

@@ -1,7 +1,7 @@
 //! Turns fixes into merge patches of an object, and writes those as YAML. Pure.
 
 use fencedlock_core::{
-    api::{Extended, Fix, REASON_TO_WRITE, WriteBoundary, WriteBoundarySpec},
+    api::{Fix, REASON_TO_WRITE, WriteBoundary, WriteBoundarySpec},
     util::text::{shorten, truncate_to_seconds, yaml_quoted},
 };
 use fencedlock_rules::{
@@ -21,17 +21,16 @@ const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(90 * 24);
 pub(crate) fn with_fixes(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
     let mut changed = object.clone();
     let accepts_limit = fixes.iter().any(|fix| field(fix) == [ACCEPTANCE]);
-    let boundary = Extended::<WriteBoundary>::deserialize(object).ok();
+    let boundary = WriteBoundary::deserialize(object).ok();
     let Some(boundary) = boundary.filter(|_| accepts_limit) else {
         spec_changes::apply(&mut changed, fixes);
         return changed;
     };
 
     // The fix of an older operator lists only the limits, and lacks the other fields of an acceptance.
-    let refuses_by = boundary.additions.spec.external.refuses_by;
     let fixes: Vec<_> = fixes
         .iter()
-        .map(|&fix| with_required_fields(fix.clone(), &boundary.spec, refuses_by))
+        .map(|&fix| with_required_fields(fix.clone(), &boundary.spec))
         .collect();
     spec_changes::apply(&mut changed, &fixes.iter().collect::<Vec<_>>());
     complete_acceptance(&mut changed["spec"][ACCEPTANCE], &boundary.spec, now);

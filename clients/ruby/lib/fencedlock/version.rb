@@ -1,5 +1,5 @@
 # frozen_string_literal: true
 
 module Fencedlock
-  VERSION = '0.1.2'
+  VERSION = '0.2.0'
 end

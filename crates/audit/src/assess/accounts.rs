@@ -10,11 +10,7 @@ use fencedlock_catalog::{
     findings::AuditFinding,
     systems::{catalog, external_effects},
 };
-use fencedlock_core::api::{
-    LimitName, WriteBoundarySpec,
-    conditions::reason,
-    kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
-};
+use fencedlock_core::api::{LimitName, WriteBoundarySpec, conditions::reason};
 use fencedlock_rules::{
     boundary::{BoundaryEvaluation, with_predicted_limits},
     rbac::account_limits,

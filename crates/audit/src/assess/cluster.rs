@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use fencedlock_catalog::findings::object::ObjectId;
 use fencedlock_core::{
-    api::{BoundaryAdditions, Problem, RefusalGroup},
+    api::{Problem, RefusalGroup},
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::installation::{
@@ -32,17 +32,18 @@ pub struct StatusTimes {
 impl StatusTimes {
     pub fn of(object: &Value) -> Self {
         let entries = Vec::<ManagedFieldsEntry>::deserialize(&object["metadata"]["managedFields"]);
-        let additions = BoundaryAdditions::deserialize(object).unwrap_or_default();
+        let status = &object["status"];
+
         let is_lock = object["spec"].get("lockRef").is_none();
 
         Self {
             problems: if is_lock {
-                additions.status.problems
+                Vec::deserialize(&status["problems"]).unwrap_or_default()
             } else {
                 Vec::new()
             },
-            refusals: additions.status.refusals,
-            checked_at: additions.status.checked_at.map(|time| time.0),
+            refusals: Vec::deserialize(&status["refusals"]).unwrap_or_default(),
+            checked_at: Timestamp::deserialize(&status["checkedAt"]).ok(),
             written_at: status_written_at(&entries.unwrap_or_default()),
         }
     }

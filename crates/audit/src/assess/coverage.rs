@@ -7,9 +7,7 @@ use fencedlock_catalog::findings::{
     catalogue as rule,
     object::{LocatedFinding, ObjectId},
 };
-use fencedlock_core::api::{
-    Coverage, KeyFences, Problem, RefusalGroup, WriteBoundarySpec, kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{Coverage, KeyFences, Problem, RefusalGroup, WriteBoundarySpec};
 use fencedlock_rules::{
     coverage::{Guard, GuardId, declared_ids, evaluate, qualified_resource, rbac},
     fenced::Fencing,

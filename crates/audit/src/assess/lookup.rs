@@ -6,10 +6,7 @@ use std::{
 };
 
 use fencedlock_catalog::findings::Severity;
-use fencedlock_core::api::{
-    BoundarySpecAdditions, StoreIdExt, WriteBoundarySpec, WriteBoundaryStatus,
-    kinds::{WriteBoundarySpecExt, is_built_in},
-};
+use fencedlock_core::api::{WriteBoundarySpec, WriteBoundaryStatus, kinds::is_built_in};
 use fencedlock_rules::{
     boundary, evidence,
     evidence::{Evidence, LockState},
@@ -26,7 +23,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use super::{
     accounts::{Boundaries, FencedAccount, FencedAccounts, Locks},
     coverage::Coverages,
-    read::{BoundaryObject, Declared, LockObject, spec_additions},
+    read::{BoundaryObject, Declared, LockObject},
     shared_tables,
 };
 use crate::baseline::Baseline;
@@ -203,11 +200,10 @@ impl<'a> DeclarationIndex<'a> {
         let declared = self.boundaries.get(&name)?;
         let boundary = declared.object.as_ref()?;
 
-        let additions = spec_additions(declared);
         let facts = boundary::BoundaryVerdictInput {
             spec: &boundary.spec,
-            refuses_by: additions.external.refuses_by,
-            field_errors: &lock_errors(Some(lock), boundary, &additions),
+
+            field_errors: &lock_errors(Some(lock), boundary),
             target_shared: None,
             lock: &lock_facts(Some(lock), boundary, options),
             evidence: &evidence(boundary, self.accounts.0.get(&name), options),
@@ -294,7 +290,7 @@ fn resolve_boundary(
         .0
         .get(&(declared.id.namespace.clone(), declared.id.name.clone()));
     let mut evaluation = evaluate_boundary(
-        (boundary, &spec_additions(declared)),
+        boundary,
         account,
         index.target_shared_with(name, boundary).as_deref(),
         (Some(lock), &lock_facts(Some(lock), boundary, options)),
@@ -350,18 +346,12 @@ pub(super) fn lock_facts(
 }
 
 /// The fields of a boundary that its lock does not allow.
-fn lock_errors(
-    lock: Option<&LockObject>,
-    boundary: &BoundaryObject,
-    additions: &BoundarySpecAdditions,
-) -> Vec<FieldError> {
-    Vec::from_iter(
-        lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)),
-    )
+fn lock_errors(lock: Option<&LockObject>, boundary: &BoundaryObject) -> Vec<FieldError> {
+    Vec::from_iter(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec)))
 }
 
 pub(super) fn evaluate_boundary(
-    (boundary, additions): (&BoundaryObject, &BoundarySpecAdditions),
+    boundary: &BoundaryObject,
     account: Option<&FencedAccount>,
     target_shared: Option<&str>,
     (declared, lock): (Option<&LockObject>, &LockState),
@@ -369,8 +359,8 @@ pub(super) fn evaluate_boundary(
 ) -> boundary::BoundaryEvaluation {
     let facts = boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
-        refuses_by: additions.external.refuses_by,
-        field_errors: &lock_errors(declared, boundary, additions),
+
+        field_errors: &lock_errors(declared, boundary),
         target_shared,
         lock,
         evidence: &evidence(boundary, account, options),

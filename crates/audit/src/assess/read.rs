@@ -15,9 +15,8 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::{
     api::{
-        BoundarySpecAdditions, CheckedTransactions, FencedLock, FencedLockSpec, FencedLockStatus,
-        GROUP, LockClass, VERSION, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus,
-        named_lock,
+        FencedLock, FencedLockSpec, FencedLockStatus, GROUP, LockClass, VERSION, WriteBoundary,
+        WriteBoundarySpec, WriteBoundaryStatus, named_lock,
     },
     util::text::{is_dns_label, is_dns_subdomain, shorten},
 };
@@ -248,44 +247,8 @@ impl From<WriteBoundary> for SpecAndStatus<WriteBoundarySpec, WriteBoundaryStatu
     }
 }
 
-const POSTGRES_TRANSACTIONS: &str = "spec.postgres.transactions";
-const REFUSES_BY: &str = "spec.external.refusesBy";
-
-/// The released types lack two fields that the verdict needs, so `errors` keeps them for [`spec_additions`].
 fn parse_boundary(value: &Value, id: ObjectId, place: &SourceLocation) -> Declared<BoundaryObject> {
-    let mut declared =
-        parse_declaration::<WriteBoundary, _>(value, id, place, rules::boundary::field_finding);
-    if declared.object.is_none() {
-        return declared;
-    }
-
-    let spec = &value["spec"];
-    if spec["postgres"]["transactions"].is_object() {
-        declared.errors.push(FieldError {
-            path: POSTGRES_TRANSACTIONS.into(),
-            message: "requires a lock with epochs: Database".into(),
-        });
-    }
-    if let Some(check) = spec["external"]["refusesBy"].as_str() {
-        declared.errors.push(FieldError {
-            path: REFUSES_BY.into(),
-            message: check.into(),
-        });
-    }
-
-    declared
-}
-
-/// Those additional fields of a valid boundary that the audit keeps.
-pub(super) fn spec_additions(declared: &Declared<BoundaryObject>) -> BoundarySpecAdditions {
-    let kept = |path: &str| declared.errors.iter().find(|error| error.path == path);
-
-    let mut additions = BoundarySpecAdditions::default();
-    additions.postgres.transactions =
-        kept(POSTGRES_TRANSACTIONS).map(|_| CheckedTransactions::default());
-    additions.external.refuses_by = kept(REFUSES_BY)
-        .and_then(|field| serde_json::from_value(field.message.as_str().into()).ok());
-    additions
+    parse_declaration::<WriteBoundary, _>(value, id, place, rules::boundary::field_finding)
 }
 
 fn parse_declaration<K: DeserializeOwned, O: From<K>>(

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use fencedlock_catalog::findings::{AuditFinding, catalogue as rule, object::LocatedFinding};
-use fencedlock_core::api::{GuardMode, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::GuardMode;
 use k8s_openapi::jiff::Timestamp;
 
 use super::{

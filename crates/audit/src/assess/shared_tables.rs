@@ -2,12 +2,10 @@
 
 use fencedlock_catalog::findings::{AuditFinding, catalogue};
 use fencedlock_core::api::{
-    BoundaryVerdict, FencedLockSpec, LimitName, StoreIdExt, WriteBoundarySpec,
-    conditions::reason,
-    kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
+    BoundaryVerdict, FencedLockSpec, LimitName, WriteBoundarySpec, conditions::reason,
 };
 use fencedlock_rules::{
-    boundary::{BoundaryEvaluation, BoundaryEvaluationExt, with_predicted_limits},
+    boundary::{BoundaryEvaluation, with_predicted_limits},
     transactions,
 };
 use k8s_openapi::jiff::Timestamp;

@@ -6,9 +6,8 @@ use fencedlock_catalog::findings::{
     suppress::{self, Suppression},
 };
 use fencedlock_core::api::{
-    FencedLockStatus, LockClass, OwnerGrant, Verdict, conditions,
-    conditions::{Truth, find, reason},
-    kinds::FencedLockSpecExt,
+    FencedLockStatus, LockClass, OwnerGrant, Verdict,
+    conditions::{self, Truth, find, reason},
 };
 use fencedlock_rules::{evidence::LockState, fenced, fenced::Fencing, lock::OwnerUnique, recorded};
 use k8s_openapi::jiff::Timestamp;
@@ -18,7 +17,7 @@ use super::{
     lookup::{
         AuditOptions, DeclarationIndex, LookupKey, evaluate_boundary, first_error, lock_facts,
     },
-    read::{BoundaryObject, Declared, LockObject, spec_additions},
+    read::{BoundaryObject, Declared, LockObject},
     shared_tables::ineffective_fields,
 };
 use crate::{inventory::DetectedLock, rules};
@@ -129,17 +128,16 @@ pub(super) fn assess_lock(
 
     let spec = &lock.spec;
     let required = index.required_boundaries(name, lock, options);
-    let (specs, checks): (Vec<_>, Vec<_>) = required
+    let specs: Vec<_> = required
         .iter()
         .filter_map(|required| {
             let declared = index
                 .boundaries
                 .get(&(name.0.clone(), required.name.as_str().into()))?;
             let spec = &declared.object.as_ref()?.spec;
-            let check = spec_additions(declared).external.refuses_by;
-            Some(((required.name.as_str(), spec), check))
+            Some((required.name.as_str(), spec))
         })
-        .unzip();
+        .collect();
 
     let status = lock.status.as_deref().filter(|_| options.is_cluster);
     let owner = owner_uniqueness(status);
@@ -148,7 +146,7 @@ pub(super) fn assess_lock(
 
     let facts = fencedlock_rules::lock::LockVerdictInput {
         class: spec.class,
-        external_token: spec.compared_token(specs.iter().map(|(_, spec)| *spec).zip(checks)),
+        external_token: spec.compared_token(specs.iter().map(|(_, spec)| *spec)),
         contract: spec.contract,
         field_errors: &declared.errors,
         lease_shared_with: index.older_lock_on_lease(name, declared),
@@ -442,7 +440,7 @@ pub(super) fn assess_boundary(
         );
 
         let evaluation = evaluate_boundary(
-            (boundary, &spec_additions(declared)),
+            boundary,
             account,
             index.target_shared_with(name, boundary).as_deref(),
             (parsed_lock, &side),

@@ -263,14 +263,9 @@ fn record_traits(
     );
 }
 
-/// Methods of [`Inventory`] that are not part of its released API.
-pub trait InventoryExt {
+impl Inventory {
     /// Describes one workload. `None` if it is not in the inventory.
-    fn summary(&self, id: &ObjectId) -> Option<WorkloadSummary>;
-}
-
-impl InventoryExt for Inventory {
-    fn summary(&self, id: &ObjectId) -> Option<WorkloadSummary> {
+    pub fn summary(&self, id: &ObjectId) -> Option<WorkloadSummary> {
         summary::summarize(id, &self.workloads, &self.configs, &self.rbac)
     }
 }

@@ -48,7 +48,7 @@ mod volumes;
 mod workers;
 mod workload;
 
-pub use collect::{Inventory, InventoryExt, InventoryFact, InventoryResult};
+pub use collect::{Inventory, InventoryFact, InventoryResult};
 pub(super) use collect::{WorkloadCommand, extract_fact};
 pub use declarations::Declarations;
 pub use detected_lock::{DetectedLock, LockMechanism, is_undeclared};

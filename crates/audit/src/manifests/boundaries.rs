@@ -1,6 +1,6 @@
 //! Loads and validates the WriteBoundaries in a manifest file.
 
-use fencedlock_core::api::{Extended, GROUP, WriteBoundary};
+use fencedlock_core::api::{GROUP, WriteBoundary};
 use fencedlock_rules::schema;
 use serde_json::Value;
 
@@ -17,7 +17,7 @@ pub fn load(
     path: &str,
     name: Option<&str>,
     default_namespace: &str,
-) -> Result<Vec<Extended<WriteBoundary>>, ManifestError> {
+) -> Result<Vec<WriteBoundary>, ManifestError> {
     let mut documents = Vec::new();
     read(
         &[path.to_owned()],
@@ -78,7 +78,7 @@ fn is_selected(object: &Value, name: Option<&str>) -> bool {
         && name.is_none_or(|name| object["metadata"]["name"] == name)
 }
 
-fn validate(object: Value, default_namespace: &str) -> Result<Extended<WriteBoundary>, String> {
+fn validate(object: Value, default_namespace: &str) -> Result<WriteBoundary, String> {
     let name = object["metadata"]["name"]
         .as_str()
         .unwrap_or_default()
@@ -103,8 +103,8 @@ fn validate(object: Value, default_namespace: &str) -> Result<Extended<WriteBoun
         ));
     }
 
-    let mut boundary: Extended<WriteBoundary> =
+    let mut boundary: WriteBoundary =
         serde_json::from_value(object).map_err(|error| invalid(&error))?;
-    boundary.object.metadata.namespace = Some(namespace);
+    boundary.metadata.namespace = Some(namespace);
     Ok(boundary)
 }

@@ -1,7 +1,7 @@
 //! Renders a lock's write boundaries: their proofs, their fences and what they cover.
 
 use fencedlock_core::{
-    api::{BoundaryVerdict, CoverageExt, conditions::reason},
+    api::{BoundaryVerdict, conditions::reason},
     util::text::age,
 };
 use k8s_openapi::jiff::Timestamp;

@@ -1,7 +1,7 @@
 //! Renders one lock: a summary line, its problems, and expandable details of its owners and boundaries.
 
 use fencedlock_core::{
-    api::{Fenced, LockClass, OwnerGrant, Verdict, kinds::BoundaryTypeExt},
+    api::{Fenced, LockClass, OwnerGrant, Verdict},
     util::text::age,
 };
 use k8s_openapi::jiff::Timestamp;

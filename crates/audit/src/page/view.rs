@@ -9,7 +9,7 @@ use fencedlock_catalog::findings::{
     AuditFinding, Severity, catalogue as rule, object::LocatedFinding,
 };
 use fencedlock_core::api::{
-    OwnerGrant, Problem, ProblemExt, Verdict,
+    OwnerGrant, Problem, Verdict,
     conditions::{Truth, reason},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;

@@ -8,7 +8,6 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::api::{
     BoundaryType, BoundaryVerdict, PostgresBoundary, WriteBoundarySpec, WritesPerEpoch,
-    kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
     acceptance, boundary, placeholders,

@@ -7,7 +7,7 @@ use fencedlock_catalog::{
     systems::KnownController,
 };
 use fencedlock_core::{
-    api::{Reacquire, Refuse, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
+    api::{Reacquire, Refuse, WriteBoundarySpec},
     util::text::shorten,
 };
 

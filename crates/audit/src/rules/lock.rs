@@ -11,9 +11,7 @@ use fencedlock_catalog::{
 };
 use fencedlock_core::api::{
     BoundaryVerdict, Contract, FencedLockSpec, LockClass, Reacquire, TokenKind, Verdict,
-    WriteBoundarySpec,
-    conditions::reason,
-    kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
+    WriteBoundarySpec, conditions::reason,
 };
 use fencedlock_rules::{
     lock::{BoundaryLookup, LockEvaluation, RequiredBoundary},
@@ -269,10 +267,9 @@ fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
         return None;
     }
 
-    // Only the verdict takes account of a receiver that compares epochs itself.
     let token = lock
         .spec
-        .compared_token(lock.specs.iter().map(|(_, spec)| (*spec, None)));
+        .compared_token(lock.specs.iter().map(|(_, spec)| *spec));
 
     let mut message = fencedlock_rules::lock::unordered_token_message(token)?;
     if lock.specs.is_empty() {

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 
 use fencedlock_catalog::systems::catalog;
 use fencedlock_client::apiserver;
-use fencedlock_core::api::{
-    Extended, FencedLock, ServiceAccountBoundary, WriteBoundary, kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{FencedLock, ServiceAccountBoundary, WriteBoundary};
 use fencedlock_rules::trial::{ContainerLog, PodLog, Trial};
 use futures::future::{join_all, try_join_all};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
@@ -23,7 +21,7 @@ const LOG_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 pub async fn gather(
     client: &Client,
     lock: &FencedLock,
-    boundaries: &[Extended<WriteBoundary>],
+    boundaries: &[WriteBoundary],
 ) -> BTreeMap<String, Result<Trial, String>> {
     let mut trials = BTreeMap::new();
     for boundary in boundaries

@@ -207,16 +207,9 @@ impl Elector {
             tracing::info!(lease = self.name, %error, "failed to release the Lease; it will expire");
         }
     }
-}
 
-/// Methods of [`Elector`] that are not part of its released API.
-pub trait ElectorExt {
     /// Subscribes to the result of each attempt.
-    fn attempts(&self) -> watch::Receiver<Attempt>;
-}
-
-impl ElectorExt for Elector {
-    fn attempts(&self) -> watch::Receiver<Attempt> {
+    pub fn attempts(&self) -> watch::Receiver<Attempt> {
         self.attempts.subscribe()
     }
 }

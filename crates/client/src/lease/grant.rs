@@ -6,7 +6,7 @@ use fencedlock_core::{
     epoch::{
         Epoch,
         recorded::{GrantState, OwnerRecord},
-        term::{LeaseView, TermExt},
+        term::LeaseView,
     },
     util::text::{printable, shorten},
 };

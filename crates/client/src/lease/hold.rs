@@ -74,14 +74,9 @@ pub struct Lock {
     pub timing: Timing,
 }
 
-/// Methods of [`Lock`] that are not part of its released API.
-pub trait LockExt {
+impl Lock {
     /// A candidate for the lock's Lease.
-    fn elector(&self, client: &Client) -> Elector;
-}
-
-impl LockExt for Lock {
-    fn elector(&self, client: &Client) -> Elector {
+    pub fn elector(&self, client: &Client) -> Elector {
         Elector::new(
             Api::namespaced(client.clone(), &self.namespace),
             &self.lease,

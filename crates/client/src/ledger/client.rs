@@ -13,7 +13,6 @@ use thiserror::Error;
 use tokio_postgres::{Client, Row, types::ToSql};
 
 use super::location::LedgerLocation;
-use crate::ledger::location::LedgerLocationExt;
 
 /// An idempotency key, by which a receiver deduplicates requests.
 #[derive(Clone, Debug, PartialEq, Eq)]

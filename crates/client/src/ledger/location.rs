@@ -227,26 +227,14 @@ impl LedgerLocation {
 
         sql::render(include_str!("ledger.sql"), &values)
     }
-}
-
-/// Methods of [`LedgerLocation`] that are not part of its released API.
-pub trait LedgerLocationExt {
-    /// The quoted, schema-qualified table name with a suffix.
-    fn object(&self, suffix: &str) -> String;
-
-    /// The quoted, schema-qualified name of one of the ledger's functions.
-    fn function(&self, name: &str) -> String;
 
     /// The lock, as `namespace/name`.
-    fn lock(&self) -> &str;
-}
-
-impl LedgerLocationExt for LedgerLocation {
-    fn lock(&self) -> &str {
+    pub fn lock(&self) -> &str {
         &self.lock
     }
 
-    fn object(&self, suffix: &str) -> String {
+    /// The quoted, schema-qualified table name with a suffix.
+    pub fn object(&self, suffix: &str) -> String {
         format!(
             "{}.{}",
             escape_identifier(&self.schema),
@@ -254,7 +242,8 @@ impl LedgerLocationExt for LedgerLocation {
         )
     }
 
-    fn function(&self, name: &str) -> String {
+    /// The quoted, schema-qualified name of one of the ledger's functions.
+    pub fn function(&self, name: &str) -> String {
         self.object(&format!("_{name}"))
     }
 }

@@ -8,4 +8,4 @@
 pub mod client;
 mod location;
 
-pub use location::{LedgerLocation, LedgerLocationExt, LocationError, MAX_TABLE, Roles};
+pub use location::{LedgerLocation, LocationError, MAX_TABLE, Roles};

@@ -6,7 +6,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::coverage::Coverage;
+use super::{
+    coverage::{Coverage, NameList},
+    guard_mode::GuardMode,
+    problem::Problem,
+    refusals::RefusalGroup,
+    replication::ReplicationStatus,
+};
 use crate::{
     epoch::Epoch,
     util::schemas::{ConditionSchema, TimeSchema},
@@ -91,14 +97,9 @@ pub enum LimitName {
     TicketOrderNotChecked,
 }
 
-/// Methods of [`LimitName`] that are not part of its released API.
-pub trait LimitNameExt {
+impl LimitName {
     /// Whether the limit blocks the verdict. The others are informational.
-    fn blocks(self) -> bool;
-}
-
-impl LimitNameExt for LimitName {
-    fn blocks(self) -> bool {
+    pub fn blocks(self) -> bool {
         !matches!(
             self,
             Self::WholeObjectWritersRefused | Self::TicketOrderNotChecked
@@ -184,12 +185,58 @@ pub struct WriteBoundaryStatus {
     #[schemars(length(max = 16))]
     #[schemars(with = "Vec<ConditionSchema>")]
     pub conditions: Vec<Condition>,
+    /// `spec.mode`, or `Observe` if that is unset. Absent if the operator installs no guard for the boundary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("enum" = ["Observe", "Enforce"]))]
+    pub mode: Option<GuardMode>,
+    /// When the check that this status describes began. A later check with the same result does not update
+    /// it, unless it also renews the proof.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub checked_at: Option<Time>,
+    /// When the guard last admitted a write with a valid claim, as of `checkedAt` and to within a minute.
+    /// Without tables, when a worker last took a key. Absent if the guard has recorded none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub last_claim_at: Option<Time>,
+    /// The logins that `spec.postgres.exemptMembersOf` exempts, as of `checkedAt`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exempt_logins: Option<NameList>,
+    /// In mode Observe, the logins that may write a guarded SQL table and that mode Enforce would refuse, as of
+    /// `checkedAt`. The condition `WritersListed` says whether they were checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unlisted_writers: Option<UnlistedWriters>,
+    /// What the operator remembers about the standbys and promotions of a PostgreSQL, MySQL or Redis server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<ReplicationStatus>,
+    /// The writes that a SQL guard in mode Enforce has refused, in groups by cause. The latest come first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8))]
+    pub refusals: Vec<RefusalGroup>,
+    /// The part of `guardCounter` that had no claim, if the guard counts that separately and it is not zero.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
+    pub unclaimed_counter: Option<u64>,
+    /// What needs attention, most urgent first. A good verdict can have problems too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub problems: Vec<Problem>,
+}
+
+/// The logins that are neither writers, nor in `sharedWith`, nor exempt administrators.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UnlistedWriters {
+    /// The number of logins, including those that are omitted.
+    #[schemars(range(min = 1))]
+    pub count: u32,
+    /// The first 64 logins, by name.
+    #[schemars(length(max = 64), inner(length(max = 128)))]
+    pub names: Vec<String>,
 }
 
 /// A summary of a boundary's fences per key. It never contains a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct KeyFences {
     /// The number of keys that have a fence. Above 1,000 it is the database's estimate.
     #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
@@ -244,7 +291,6 @@ pub struct Observed {
 /// The writes of one role to one target that mode Enforce would have refused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ObservedWriter {
     /// The database role or Redis user.
     #[schemars(length(max = 128))]

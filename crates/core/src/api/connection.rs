@@ -9,7 +9,6 @@ use super::postgres::SecretKeyRef;
 /// certificates, so they cannot redirect the password.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ConnectionSpec {
     /// The Secret in this namespace that holds the credentials. `urlKey`, `hostKey` and the like name its keys.
     #[schemars(length(min = 1, max = 253))]
@@ -66,7 +65,6 @@ pub struct ConnectionSpec {
 /// The TLS settings of a connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ConnectionTls {
     /// How the server is verified. Defaults to `VerifyFull`. Redis supports only that and `Disable`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -94,7 +92,6 @@ pub struct ConnectionTls {
 /// trusted CA) or `VerifyFull` (also the host's name), the default. MySQL does not support `VerifyCA`, and
 /// Redis supports only `Disable` and `VerifyFull`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum TlsMode {
     /// Plaintext.
     Disable,
@@ -108,15 +105,10 @@ pub enum TlsMode {
     VerifyFull,
 }
 
-/// Methods of [`ConnectionSpec`] that are not part of its released API.
-pub trait ConnectionSpecExt {
+impl ConnectionSpec {
     /// Equal for connections in one namespace that certainly lead to the same database. It includes the user,
     /// whose name is the default database.
-    fn store_id(&self) -> String;
-}
-
-impl ConnectionSpecExt for ConnectionSpec {
-    fn store_id(&self) -> String {
+    pub fn store_id(&self) -> String {
         let port = self.port.map(|port| port.to_string());
         let parts = [
             &self.url_key,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// Targets that the worker may write without a guard, because a former owner's write to them does no damage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct HarmlessWrite {
     /// A target as `status.coverage.uncovered` names it, with `*` for any text. PostgreSQL: `SCHEMA.TABLE`.
     /// Kubernetes: `RESOURCE[.GROUP][/SUBRESOURCE][:[NAMESPACE/]NAME]`. A pattern that matches everything
@@ -20,7 +19,6 @@ pub struct HarmlessWrite {
 /// The targets that the worker may write in one store, grouped by what protects them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Coverage {
     /// The store whose permissions were checked. Stores in which the lock has no boundary are not checked.
     #[schemars(length(max = 256))]
@@ -55,25 +53,15 @@ pub struct Coverage {
     pub exempt: Option<NameList>,
 }
 
-/// Methods of [`Coverage`] that are not part of its released API.
-pub trait CoverageExt {
+impl Coverage {
     /// Whether targets are uncovered only because guards of other locks are not proven at the moment.
-    fn only_awaits_proofs(&self) -> bool;
-
-    /// Whether `next` differs only in how many of the other locks are proven, and still has more targets
-    /// awaiting a proof than `awaiting_proof` can list.
-    fn only_progresses_to(&self, next: &Self) -> bool;
-
-    /// The fields that are set, as labels and values for display.
-    fn rows(&self) -> Vec<(&'static str, String)>;
-}
-
-impl CoverageExt for Coverage {
-    fn only_awaits_proofs(&self) -> bool {
+    pub fn only_awaits_proofs(&self) -> bool {
         matches!((&self.awaiting_proof, &self.uncovered), (Some(awaiting), Some(all)) if awaiting.count == all.count)
     }
 
-    fn only_progresses_to(&self, next: &Self) -> bool {
+    /// Whether `next` differs only in how many of the other locks are proven, and still has more targets
+    /// awaiting a proof than `awaiting_proof` can list.
+    pub fn only_progresses_to(&self, next: &Self) -> bool {
         let rest = |coverage: &Self| Self {
             guarded_by_other_locks: None,
             uncovered: None,
@@ -92,7 +80,8 @@ impl CoverageExt for Coverage {
             && rest(self) == rest(next)
     }
 
-    fn rows(&self) -> Vec<(&'static str, String)> {
+    /// The fields that are set, as labels and values for display.
+    pub fn rows(&self) -> Vec<(&'static str, String)> {
         let list = |list: &Option<NameList>| list.as_ref().map(ToString::to_string);
         let rows = [
             ("Scope", Some(self.scope.clone())),
@@ -118,7 +107,6 @@ impl CoverageExt for Coverage {
 
 /// The beginning of a list of names, and its full length.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct NameList {
     /// The number of names, including those that are omitted.
     #[schemars(range(min = 1))]
@@ -132,26 +120,17 @@ impl NameList {
     /// The size limit of the names in one list, in bytes, which keeps a status small.
     const MAX_BYTES: usize = 400;
     const MAX_NAMES: usize = 16;
-}
 
-/// Methods of [`NameList`] that are not part of its released API.
-pub trait NameListExt: Sized {
     /// Truncates a list for a status. Returns `None` for an empty one.
-    fn new(names: impl IntoIterator<Item = String>) -> Option<Self>;
-
-    /// Keeps the names that fit into `max_bytes`, and at least the beginning of the first.
-    #[must_use]
-    fn truncated(&self, max_bytes: usize) -> Self;
-}
-
-impl NameListExt for NameList {
-    fn new(names: impl IntoIterator<Item = String>) -> Option<Self> {
+    pub fn new(names: impl IntoIterator<Item = String>) -> Option<Self> {
         let names: Vec<_> = names.into_iter().collect();
         let count = u32::try_from(names.len()).unwrap_or(u32::MAX);
         (count > 0).then(|| Self { count, names }.truncated(Self::MAX_BYTES))
     }
 
-    fn truncated(&self, max_bytes: usize) -> Self {
+    /// Keeps the names that fit into `max_bytes`, and at least the beginning of the first.
+    #[must_use]
+    pub fn truncated(&self, max_bytes: usize) -> Self {
         let mut bytes = 0;
         let names = self
             .names

@@ -5,11 +5,10 @@
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
-use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 
-use super::{additions::HasAdditions, fenced_lock::FencedLock, write_boundary::WriteBoundary};
+use super::{fenced_lock::FencedLock, write_boundary::WriteBoundary};
 
 /// A CEL rule of a CRD's schema.
 #[derive(Clone, Copy, Debug)]
@@ -742,8 +741,8 @@ fn floats_to_integers(value: &mut Value) {
     }
 }
 
-/// Adds the additional fields, validation rules, list types, bounds and the default status to a derived CRD.
-fn complete<K: CustomResourceExt + HasAdditions>(
+/// Adds the validation rules, list types, bounds and the default status to a derived CRD.
+fn complete<K: CustomResourceExt>(
     plural: &'static str,
 ) -> Result<CustomResourceDefinition, CrdError> {
     let mut value = serde_json::to_value(K::crd())?;
@@ -754,13 +753,6 @@ fn complete<K: CustomResourceExt + HasAdditions>(
             at: "openAPIV3Schema".into(),
         })?;
 
-    let generator = SchemaSettings::openapi3()
-        .with(|settings| settings.inline_subschemas = true)
-        .into_generator();
-    add_properties(
-        schema,
-        generator.into_root_schema_for::<K::Additions>().as_value(),
-    );
     normalize_schema(schema);
 
     add_validation_rules(schema, plural)?;
@@ -855,21 +847,6 @@ fn complete_status(schema: &mut Value, plural: &'static str) -> Result<(), CrdEr
     );
 
     Ok(())
-}
-
-/// Copies the properties that `schema` lacks from `additions`, at any depth.
-fn add_properties(schema: &mut Value, additions: &Value) {
-    for (name, added) in additions
-        .get("properties")
-        .and_then(Value::as_object)
-        .into_iter()
-        .flatten()
-    {
-        match &mut schema["properties"][name] {
-            missing @ Value::Null => missing.clone_from(added),
-            existing => add_properties(existing, added),
-        }
-    }
 }
 
 /// Returns the schema node at a path such as `spec.tables.[].name`.

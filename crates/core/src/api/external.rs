@@ -20,6 +20,23 @@ pub struct ExternalBoundary {
     /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger: Option<Ledger>,
+    /// States that the receiver refuses former owners itself, and what it compares: the `Epoch`, which needs an
+    /// ordered token, the `OwnerId`, or the `Version` of the data. The operator does not test that, so it needs
+    /// a `riskAcceptance`. By default, the receiver is taken to refuse nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("enum" = ["Epoch", "OwnerId", "Version"]))]
+    pub refuses_by: Option<ReceiverCheck>,
+}
+
+/// What an external receiver compares in order to refuse a former owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReceiverCheck {
+    /// It refuses an epoch below the highest that it has seen.
+    Epoch,
+    /// It accepts only the owner whose ID it has recorded.
+    OwnerId,
+    /// It accepts a write only if the data still has the version that the writer read.
+    Version,
 }
 
 /// A key by which a receiver deduplicates requests.

@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     boundary_status::{BoundaryVerdict, Contract},
-    write_boundary::{BoundaryType, GuardMode},
+    deletion_policy::DeletionPolicy,
+    guard_mode::GuardMode,
+    problem::Problem,
+    write_boundary::BoundaryType,
 };
 use crate::epoch::{
     Epoch, EpochFloor,
@@ -251,7 +254,6 @@ const fn no_token() -> TokenKind {
 /// The source of the epochs for a lock outside Kubernetes. With `Database`, the guarded database issues them.
 /// By default, they come from the service's token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum EpochSource {
     /// The guarded database issues them: workers call `fencedlock.ticket` and `fencedlock.take_checked`.
     Database,
@@ -282,7 +284,6 @@ pub enum Verdict {
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
-#[non_exhaustive]
 pub enum Fenced {
     /// No boundary has a current proof that it refuses former owners.
     No,
@@ -353,6 +354,30 @@ pub struct FencedLockStatus {
     #[schemars(length(max = 16))]
     #[schemars(with = "Vec<ConditionSchema>")]
     pub conditions: Vec<Condition>,
+    /// The time at which the first proof or risk acceptance behind the verdict expires. A running operator
+    /// renews proofs before then, so treat the verdict as `Unproven` once this time has passed. Set only for
+    /// the verdicts `Enforced` and `RiskAccepted`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub valid_until: Option<Time>,
+    /// `Open` if every enforcing boundary of the lock has `deletionPolicy: Open`, so that deleting the lock opens
+    /// all of its guards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("enum" = ["Open"]))]
+    pub deletion_policy: Option<DeletionPolicy>,
+    /// What needs attention at the lock and its boundaries, most urgent first. A good verdict can have problems too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub problems: Vec<Problem>,
+    /// `owner.holder` for display, without the random suffix that follows a pod's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
+    pub holder_name: Option<String>,
+    /// `Declared` if the lock relies on a receiver's own check, which the operator does not test, and has no
+    /// other gap. The column FENCED then shows this instead of `fenced`, which counts only proofs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16))]
+    pub fenced_as: Option<String>,
 }
 
 impl FencedLockStatus {

@@ -2,20 +2,18 @@
 //!
 //! Start with [`FencedLock`]; a [`WriteBoundary`] describes a store that it protects. These types only hold
 //! data, which the operator and the audit evaluate. `kubectl explain` shows their doc comments.
-//!
-//! These types never gain a field or a variant. [`Extended`] has the fields that later versions added.
 
-mod additions;
 mod boundary_status;
 pub mod conditions;
 mod connection;
 mod coverage;
 #[cfg(feature = "yaml")]
 pub mod crd;
+mod deletion_policy;
 mod duration;
-mod extended;
 mod external;
 mod fenced_lock;
+mod guard_mode;
 pub mod kinds;
 mod kubernetes;
 mod lease;
@@ -31,36 +29,34 @@ mod service_account;
 pub mod subject;
 mod write_boundary;
 
-pub use additions::{
-    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, DeletionPolicy,
-    ExternalAdditions, HasAdditions, LockAdditions, LockStatusAdditions, PostgresAdditions,
-    ReceiverCheck, UnlistedWriters,
-};
 pub use boundary_status::{
-    BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, LimitNameExt,
-    Observed, ObservedWriter, ProbeOutcome, ProbeResult, Proof, RefusedWrites, WriteBoundaryStatus,
+    BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, Observed,
+    ObservedWriter, ProbeOutcome, ProbeResult, Proof, RefusedWrites, UnlistedWriters,
+    WriteBoundaryStatus,
 };
-pub use connection::{ConnectionSpec, ConnectionSpecExt, ConnectionTls, TlsMode};
-pub use coverage::{Coverage, CoverageExt, HarmlessWrite, NameList, NameListExt};
+pub use connection::{ConnectionSpec, ConnectionTls, TlsMode};
+pub use coverage::{Coverage, HarmlessWrite, NameList};
+pub use deletion_policy::DeletionPolicy;
 pub use duration::{DurationError, ShortDuration};
-pub use extended::{Extended, merge_additions};
-pub use external::{ExternalBoundary, IdempotencyKey, Ledger};
+
+pub use external::{ExternalBoundary, IdempotencyKey, Ledger, ReceiverCheck};
 pub use fenced_lock::{
     BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock,
     FencedLockSpec, FencedLockStatus, Identity, LeaseCoordinator, LockClass, OwnerGrant,
     OwnerStatus, OwnerTerm, Replay, Rollout, TokenKind, Verdict,
 };
+pub use guard_mode::GuardMode;
 pub use kubernetes::{
     ClaimKind, KubernetesBoundary, KubernetesTarget, Reacquire, RequestExemption, SubjectExemption,
 };
 pub use lease::{LenientLease, parse_lease_time};
-pub use mysql::{MySqlBoundary, MySqlBoundaryExt};
+pub use mysql::MySqlBoundary;
 pub use names::{GROUP, MAX_BOUNDARIES, OPERATOR_ELECTION_LABEL, VERSION};
 pub use postgres::{
     CheckedTransactions, ConditionalUpdate, Connection, ExemptFunction, ExemptRole, Parameters,
-    PostgresBoundary, PostgresBoundaryExt, PostgresTable, SecretKeyRef, SharedTable, SqlTables,
+    PostgresBoundary, PostgresTable, SecretKeyRef, SharedTable, SqlTables,
 };
-pub use problem::{Fix, FixExt, Problem, ProblemExt, REASON_TO_WRITE};
+pub use problem::{Fix, Problem, REASON_TO_WRITE};
 pub use redis::{ExemptUser, RedisBoundary, RedisSentinel};
 pub use refusals::{RefusalCause, RefusalGroup};
 pub use replication::{
@@ -68,6 +64,6 @@ pub use replication::{
 };
 pub use service_account::{InFlight, Refuse, ServiceAccountBoundary, WriteException};
 pub use write_boundary::{
-    BoundaryType, DRILL_ANNOTATION, GuardMode, LockRef, ProofSchedule, RiskAcceptance,
-    SHUT_OUT_ANNOTATION, StoreIdExt, WriteBoundary, WriteBoundarySpec, WritesPerEpoch, named_lock,
+    BoundaryType, DRILL_ANNOTATION, LockRef, ProofSchedule, RiskAcceptance, SHUT_OUT_ANNOTATION,
+    WriteBoundary, WriteBoundarySpec, WritesPerEpoch, named_lock,
 };

@@ -12,7 +12,6 @@ use super::{
 /// InnoDB tables of a MySQL or MariaDB server. A user name stands for its accounts at every host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct MySqlBoundary {
     /// The operator's connection to the primary: a `mysql://` URL with a dedicated user. Set either this or
     /// `spec.connection`.
@@ -58,14 +57,9 @@ pub struct MySqlBoundary {
     pub patience: Option<ShortDuration>,
 }
 
-/// Methods of [`MySqlBoundary`] that are not part of its released API.
-pub trait MySqlBoundaryExt {
+impl MySqlBoundary {
     /// The fields that both kinds of SQL boundary have.
-    fn declared(&self) -> SqlTables<'_>;
-}
-
-impl MySqlBoundaryExt for MySqlBoundary {
-    fn declared(&self) -> SqlTables<'_> {
+    pub fn declared(&self) -> SqlTables<'_> {
         SqlTables {
             field: "spec.mysql",
             connection: &self.connection,

@@ -54,16 +54,22 @@ pub struct PostgresBoundary {
     /// How long an activation waits before it terminates a former owner's open transaction. Defaults to 10 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patience: Option<ShortDuration>,
+    /// The roles in `exemptRoles` whose exemption extends to their direct and indirect members, such as logins
+    /// with generated names. It never extends to a role in `writerRoles`, or to a member of one. None by
+    /// default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
+    pub exempt_members_of: Vec<String>,
+    /// With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and
+    /// the guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses
+    /// the library is admitted, which is the limit `UnclaimedWritesPass`. Off by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<CheckedTransactions>,
 }
 
-/// Methods of [`PostgresBoundary`] that are not part of its released API.
-pub trait PostgresBoundaryExt {
+impl PostgresBoundary {
     /// The fields that both kinds of SQL boundary have.
-    fn declared(&self) -> SqlTables<'_>;
-}
-
-impl PostgresBoundaryExt for PostgresBoundary {
-    fn declared(&self) -> SqlTables<'_> {
+    pub fn declared(&self) -> SqlTables<'_> {
         SqlTables {
             field: "spec.postgres",
             connection: &self.connection,
@@ -79,7 +85,6 @@ impl PostgresBoundaryExt for PostgresBoundary {
 
 /// The settings of checked transactions. There are none yet, so write `{}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct CheckedTransactions {}
 
 /// The fields that boundaries in PostgreSQL and MySQL have in common.
@@ -184,7 +189,6 @@ pub struct PostgresTable {
 /// A table that other writers share with the lock's owner, or all tables of a schema.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct SharedTable {
     /// The schema name.
     #[schemars(length(min = 1, max = 63))]
@@ -265,7 +269,6 @@ pub struct ExemptRole {
 
 /// A SECURITY DEFINER function that could bypass the guard, accepted with a reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ExemptFunction {
     /// The function with its schema and argument types, as the finding names it: `public.user_search(text)`.
     #[schemars(length(min = 1, max = 1024))]

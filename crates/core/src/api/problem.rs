@@ -10,7 +10,6 @@ use crate::util::{schemas::TimeSchema, text::printable};
 /// Something that needs attention.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Problem {
     /// A reason or the name of a limit. `fencedlock explain` describes each.
     #[schemars(length(max = 64))]
@@ -31,18 +30,9 @@ pub struct Problem {
     pub fix: Option<Fix>,
 }
 
-/// Methods of [`Problem`] that are not part of its released API.
-pub trait ProblemExt {
+impl Problem {
     /// A problem without a fix.
-    fn new(reason: &str, message: impl Into<String>) -> Self;
-
-    /// Sets the fix.
-    #[must_use]
-    fn with_fix(self, fix: Option<Fix>) -> Self;
-}
-
-impl ProblemExt for Problem {
-    fn new(reason: &str, message: impl Into<String>) -> Self {
+    pub fn new(reason: &str, message: impl Into<String>) -> Self {
         Self {
             reason: reason.to_owned(),
             message: message.into(),
@@ -52,7 +42,9 @@ impl ProblemExt for Problem {
         }
     }
 
-    fn with_fix(self, fix: Option<Fix>) -> Self {
+    /// Sets the fix.
+    #[must_use]
+    pub fn with_fix(self, fix: Option<Fix>) -> Self {
         Self { fix, ..self }
     }
 }
@@ -60,7 +52,6 @@ impl ProblemExt for Problem {
 /// A change that removes a problem. The operator never applies it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Fix {
     /// Statements for an administrator of the boundary's database, one on each line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -107,58 +98,34 @@ impl Fix {
         (!lines.is_empty() && lines.iter().all(|line| printable(line) == *line))
             .then(|| lines.join("\n"))
     }
-}
 
-/// Methods of [`Fix`] that are not part of its released API.
-pub trait FixExt: Sized {
     /// Statements whose names are quoted already. See [`Self::command`].
-    fn sql(statements: impl IntoIterator<Item = String>) -> Option<Self>;
-
-    /// Commands whose arguments are quoted already. Those beyond the size limit are left to the next check.
-    /// Returns `None` if one has a character that could hide a part of it from the reviewer.
-    fn command(commands: impl IntoIterator<Item = String>) -> Option<Self>;
-
-    /// A patch of the object's spec.
-    fn spec(fields: &Value) -> Option<Self>;
-
-    /// Replaces the value at each JSON pointer, if it is still the first of the two.
-    fn correction(replacements: &[(String, &str, &str)]) -> Option<Self>;
-
-    /// Values for the chart.
-    fn helm_values(values: &Value) -> Option<Self>;
-
-    /// Marks the fix as one that accepts a risk instead of removing it.
-    #[must_use]
-    fn accepting_risk(self) -> Self;
-
-    /// Marks the fix as one that a person has to confirm. A reader that does not know `caution` sees a risk.
-    #[must_use]
-    fn with_caution(self, caution: &'static str) -> Self;
-}
-
-impl FixExt for Fix {
-    fn sql(statements: impl IntoIterator<Item = String>) -> Option<Self> {
+    pub fn sql(statements: impl IntoIterator<Item = String>) -> Option<Self> {
         Some(Self {
             sql: Some(Self::lines(statements)?),
             ..Self::default()
         })
     }
 
-    fn command(commands: impl IntoIterator<Item = String>) -> Option<Self> {
+    /// Commands whose arguments are quoted already. Those beyond the size limit are left to the next check.
+    /// Returns `None` if one has a character that could hide a part of it from the reviewer.
+    pub fn command(commands: impl IntoIterator<Item = String>) -> Option<Self> {
         Some(Self {
             command: Some(Self::lines(commands)?),
             ..Self::default()
         })
     }
 
-    fn spec(fields: &Value) -> Option<Self> {
+    /// A patch of the object's spec.
+    pub fn spec(fields: &Value) -> Option<Self> {
         Some(Self {
             spec: Some(Self::lines([fields.to_string()])?),
             ..Self::default()
         })
     }
 
-    fn correction(replacements: &[(String, &str, &str)]) -> Option<Self> {
+    /// Replaces the value at each JSON pointer, if it is still the first of the two.
+    pub fn correction(replacements: &[(String, &str, &str)]) -> Option<Self> {
         let operations = replacements.iter().flat_map(|(path, old, new)| {
             [
                 json!({"op": "test", "path": path, "value": old}),
@@ -171,21 +138,26 @@ impl FixExt for Fix {
         })
     }
 
-    fn helm_values(values: &Value) -> Option<Self> {
+    /// Values for the chart.
+    pub fn helm_values(values: &Value) -> Option<Self> {
         Some(Self {
             helm_values: Some(Self::lines([values.to_string()])?),
             ..Self::default()
         })
     }
 
-    fn accepting_risk(self) -> Self {
+    /// Marks the fix as one that accepts a risk instead of removing it.
+    #[must_use]
+    pub fn accepting_risk(self) -> Self {
         Self {
             accepts_risk: true,
             ..self
         }
     }
 
-    fn with_caution(self, caution: &'static str) -> Self {
+    /// Marks the fix as one that a person has to confirm. A reader that does not know `caution` sees a risk.
+    #[must_use]
+    pub fn with_caution(self, caution: &'static str) -> Self {
         Self {
             caution: Some(caution.to_owned()),
             ..self.accepting_risk()

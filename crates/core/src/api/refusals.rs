@@ -9,7 +9,6 @@ use crate::{epoch::Epoch, util::schemas::TimeSchema};
 /// Writes that a guard refused for one cause, with no pause of ten minutes between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RefusalGroup {
     /// Why the writes were refused: `FormerOwner`, `NoClaim`, or `Unknown` if the guard does not record it.
     #[schemars(with = "String", extend("enum" = ["FormerOwner", "NoClaim", "Unknown"]))]
@@ -33,7 +32,6 @@ pub struct RefusalGroup {
 
 /// Why a guard refused a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum RefusalCause {
     /// The write had a claim that is not current. The guard has done its job.
     FormerOwner,

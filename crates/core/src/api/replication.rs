@@ -13,7 +13,6 @@ pub const FORGET_STANDBY_ANNOTATION: &str = "fencedlock.dev/forget-standby";
 /// The store's standbys and promotions. A failover loses what the store itself records, so they are kept here.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ReplicationStatus {
     /// The identity of the primary that was seen last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,7 +45,6 @@ impl ReplicationStatus {
 
 /// A server that could be promoted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Standby {
     /// The name or address by which the primary knows it.
     #[schemars(length(max = 128))]
@@ -63,7 +61,6 @@ pub struct Standby {
 
 /// Whether a standby can be promoted safely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum StandbyState {
     /// A failover would admit no former owner.
     Safe,
@@ -76,7 +73,6 @@ pub enum StandbyState {
 /// A recovery that is not complete yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RequiredRecovery {
     /// What happened to the store.
     #[schemars(length(max = 512))]

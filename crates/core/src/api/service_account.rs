@@ -10,7 +10,6 @@ use super::{
 
 /// The handling of a former owner's requests that have passed admission but are not stored yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum InFlight {
     /// The new grant waits 35 s, or until the former owner's pod was deleted and has shut down with a working
     /// network.
@@ -24,7 +23,6 @@ pub enum InFlight {
 
 /// The pods of a ServiceAccount whose writes are refused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Refuse {
     /// Every pod except the owner's. A new leader cannot write while the operator is down.
     #[default]
@@ -36,7 +34,6 @@ pub enum Refuse {
 /// All API writes of one ServiceAccount. The chart's `guard.writers` must list the account and the lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ServiceAccountBoundary {
     /// The ServiceAccount's name, in the namespace of the lock's pods. Immutable.
     #[schemars(length(min = 1, max = 253))]
@@ -81,7 +78,6 @@ impl ServiceAccountBoundary {
 
 /// Objects that every pod of the account may write, whether or not it owns the lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct WriteException {
     /// The API group, such as `apps`. Defaults to the core group.
     #[serde(default)]

@@ -12,15 +12,17 @@ use super::{
     boundary_status::{LimitName, WriteBoundaryStatus},
     connection::ConnectionSpec,
     coverage::HarmlessWrite,
+    deletion_policy::DeletionPolicy,
     duration::ShortDuration,
     external::ExternalBoundary,
+    guard_mode::GuardMode,
     kubernetes::KubernetesBoundary,
     mysql::MySqlBoundary,
     postgres::{Connection, PostgresBoundary},
     redis::RedisBoundary,
     service_account::ServiceAccountBoundary,
 };
-use crate::{api::connection::ConnectionSpecExt, util::schemas::TimeSchema};
+use crate::util::schemas::TimeSchema;
 
 /// The type of store or service that receives the writes.
 #[derive(
@@ -45,16 +47,6 @@ impl fmt::Display for BoundaryType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
-}
-
-/// Whether an installed guard refuses, or only counts what it would refuse.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-pub enum GuardMode {
-    /// Accept all writes, and count those that `Enforce` would refuse. The boundary is never proven in this
-    /// mode.
-    Observe,
-    /// Refuse writes that do not come from the current owner.
-    Enforce,
 }
 
 /// How many writes an owner may make under one epoch: `Once`, `Many`, or `Sequenced` (each has the next
@@ -152,17 +144,30 @@ pub struct WriteBoundarySpec {
     /// All Kubernetes API writes of one ServiceAccount. Required with `type: ServiceAccount`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service_account: Option<ServiceAccountBoundary>,
+    /// The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
+    /// After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
+    /// version that writes without claims. At least `1m`. Requires `sharedWith`, or `transactions` without
+    /// tables, where a take of a key counts as a claim. By default, one claim is enough.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expect_claims_every: Option<ShortDuration>,
+    /// What happens to the guard when this boundary or its lock is deleted. With `Open`, the operator opens the
+    /// guard, so that the application keeps working. By default, a `ServiceAccount` guard opens when its
+    /// boundary is deleted, and every other guard stays closed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("enum" = ["Open"]))]
+    pub deletion_policy: Option<DeletionPolicy>,
+    /// The side effects that the guard may have, by the names that the status gives, such as `PublishedTables`.
+    /// The operator installs no guard that has any other side effect, and reports the reason
+    /// `SideEffectNotAccepted`. It never removes an installed guard for that. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
+    pub accept_side_effects: Vec<String>,
 }
 
-/// Methods of [`WriteBoundarySpec`] that are not part of its released API.
-pub trait StoreIdExt {
+impl WriteBoundarySpec {
     /// Equal for boundaries in one namespace that certainly connect to the same database. `url` is the
     /// `connection` of the boundary's type.
-    fn store_id(&self, url: &Connection) -> String;
-}
-
-impl StoreIdExt for WriteBoundarySpec {
-    fn store_id(&self, url: &Connection) -> String {
+    pub fn store_id(&self, url: &Connection) -> String {
         let url = &url.secret_key_ref;
         self.connection.as_ref().map_or_else(
             || format!("{}\0{}", url.name, url.key),

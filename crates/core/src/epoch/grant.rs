@@ -137,21 +137,14 @@ impl GrantDecision {
             || self.revoked.as_ref() != input.revoked
             || self.rolled_back
     }
-}
 
-/// Methods of [`GrantDecision`] that are not part of its released API.
-pub trait GrantDecisionExt {
     /// Mints an extra epoch, so that an unused one is available to close the fences: to move them to an epoch
     /// without a holder (docs/development/design.md, Grants). A grant, which must be pending, moves to the new epoch.
     /// Changes nothing if no epoch can be minted.
     ///
     /// Like a revocation, this does not wait for a fence that is unreadable or implausible, which would leave
     /// the other boundaries open to the former owner.
-    fn add_closing_epoch(&mut self, input: &GrantInput<'_>);
-}
-
-impl GrantDecisionExt for GrantDecision {
-    fn add_closing_epoch(&mut self, input: &GrantInput<'_>) {
+    pub fn add_closing_epoch(&mut self, input: &GrantInput<'_>) {
         let input = GrantInput {
             remembered: input.remembered.max(self.epoch),
             unreadable_fence: None,

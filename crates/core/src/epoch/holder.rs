@@ -100,19 +100,10 @@ fn is_lower_hex(text: &str) -> bool {
         .all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
 }
 
-/// Methods of [`Holder`] that are not part of its released API.
-pub trait HolderExt {
+impl Holder {
     /// Finds the owner among the pods of one ServiceAccount: the longest name that equals the identity, or
     /// precedes a `_` or `-` in it, as in cert-manager's `<pod>-external-cert-manager-controller`.
-    fn resolve_pod<T>(
-        &self,
-        pods: impl IntoIterator<Item = T>,
-        name: impl Fn(&T) -> &str,
-    ) -> Option<T>;
-}
-
-impl HolderExt for Holder {
-    fn resolve_pod<T>(
+    pub fn resolve_pod<T>(
         &self,
         pods: impl IntoIterator<Item = T>,
         name: impl Fn(&T) -> &str,

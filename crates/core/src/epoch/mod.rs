@@ -18,5 +18,5 @@ pub mod reserve;
 pub mod revoke;
 pub mod term;
 
-pub use holder::{Holder, HolderError, HolderExt, password_hash};
+pub use holder::{Holder, HolderError, password_hash};
 pub use number::{Epoch, EpochError, EpochFloor};

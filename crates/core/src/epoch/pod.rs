@@ -142,16 +142,9 @@ impl PodView {
             .iter()
             .filter(move |container| counts_all || is_named(container))
     }
-}
 
-/// Methods of [`PodView`] that are not part of its released API.
-pub trait PodViewExt {
     /// Whether the pod is known to have existed at `time`, so that it cannot have replaced a pod since.
-    fn existed_at(&self, time: Timestamp) -> bool;
-}
-
-impl PodViewExt for PodView {
-    fn existed_at(&self, time: Timestamp) -> bool {
+    pub fn existed_at(&self, time: Timestamp) -> bool {
         self.created.is_some_and(|created| created <= time)
     }
 }

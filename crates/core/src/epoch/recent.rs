@@ -73,16 +73,9 @@ impl RecentOwner {
             (earlier, now) => self.last_possible_start(earlier.is_some() && now.is_some()),
         }
     }
-}
 
-/// Methods of [`RecentOwner`] that are not part of its released API.
-pub trait RecentOwnerExt {
     /// The latest time at which a container that held this term can have started.
-    fn last_possible_start(&self, identity_names_process: bool) -> Timestamp;
-}
-
-impl RecentOwnerExt for RecentOwner {
-    fn last_possible_start(&self, identity_names_process: bool) -> Timestamp {
+    pub fn last_possible_start(&self, identity_names_process: bool) -> Timestamp {
         match self.acquired.as_ref().map(|at| at.0) {
             // The former owner was running when it acquired the lock, so anything started later is another
             // process, with its own identity. Both times come from the node's clock.

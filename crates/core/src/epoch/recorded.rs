@@ -12,7 +12,7 @@ use super::{
     number::Epoch,
     term::{LeaseView, Term, TermRecord},
 };
-use crate::{epoch::term::TermRecordExt, util::schemas::TimeSchema};
+use crate::util::schemas::TimeSchema;
 
 /// A grant, or the revocation that took its place. A status never has both (docs/development/design.md, Recovery).
 #[derive(Clone, Copy, Debug)]

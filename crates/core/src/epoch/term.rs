@@ -47,15 +47,10 @@ pub struct Term {
     pub resource_version: String,
 }
 
-/// Methods of [`Term`] that are not part of its released API.
-pub trait TermExt {
+impl Term {
     /// Whether this term exactly matches the Lease that `holder` wrote. Unlike [`step`], this requires both
     /// `leaseTransitions` and `acquireTime` to be equal.
-    fn matches_written_lease(&self, holder: &str, lease: &LeaseView) -> bool;
-}
-
-impl TermExt for Term {
-    fn matches_written_lease(&self, holder: &str, lease: &LeaseView) -> bool {
+    pub fn matches_written_lease(&self, holder: &str, lease: &LeaseView) -> bool {
         self.lease_uid == lease.uid
             && matches!(&lease.holder, Ok(Some(now)) if now.as_str() == holder)
             && self.lease_transitions == lease.transitions
@@ -126,16 +121,9 @@ impl LeaseView {
             || self.holder != earlier.holder
             || self.is_reacquired(earlier.transitions, earlier.acquire_time)
     }
-}
 
-/// Methods of [`LeaseView`] that are not part of its released API.
-pub trait LeaseViewExt {
     /// The reacquisition check (rule 4) of `differs_from`.
-    fn is_reacquired(&self, transitions: Option<i32>, acquire_time: Option<Timestamp>) -> bool;
-}
-
-impl LeaseViewExt for LeaseView {
-    fn is_reacquired(&self, transitions: Option<i32>, acquire_time: Option<Timestamp>) -> bool {
+    pub fn is_reacquired(&self, transitions: Option<i32>, acquire_time: Option<Timestamp>) -> bool {
         matches!(self.holder, Ok(Some(_))) && reacquired(transitions, acquire_time, self)
     }
 }
@@ -157,17 +145,10 @@ impl TermRecord<'_> {
         self.term.lease_uid == lease.uid
             && matches!(&lease.holder, Ok(Some(holder)) if holder == self.holder)
     }
-}
 
-/// Methods of [`TermRecord`] that are not part of its released API.
-pub trait TermRecordExt {
     /// The view to compare later Lease events with, after reconciling `reconciled` produced this record. See
     /// [`super::grant::Grant::baseline`].
-    fn baseline(&self, reconciled: &LeaseView) -> LeaseView;
-}
-
-impl TermRecordExt for TermRecord<'_> {
-    fn baseline(&self, reconciled: &LeaseView) -> LeaseView {
+    pub fn baseline(&self, reconciled: &LeaseView) -> LeaseView {
         if !self.matches_lease(reconciled) {
             return reconciled.clone();
         }

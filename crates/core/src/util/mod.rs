@@ -2,7 +2,6 @@
 
 #[cfg(feature = "digest")]
 pub mod digest;
-mod fields;
 pub mod schemas;
 pub mod sql;
 pub mod text;

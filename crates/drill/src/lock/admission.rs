@@ -1,13 +1,7 @@
 //! Decides whether real workers may run against a lock. Pure.
 
 use fencedlock_admin::LockHandle;
-use fencedlock_core::{
-    api::{
-        FencedLock,
-        kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
-    },
-    util::text::quote_holder,
-};
+use fencedlock_core::{api::FencedLock, util::text::quote_holder};
 use fencedlock_rules::drill::{Conduct, DrillReport, ExaminedBoundary, Rehearsed};
 
 /// Checks that the lock's status records no grant.

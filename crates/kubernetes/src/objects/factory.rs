@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_store::{Backend, PermissionReader, Store, StoreContext};
 use futures::FutureExt;
 use kube::ResourceExt;
@@ -22,7 +22,7 @@ impl Store for ObjectStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let spec = boundary.spec.kubernetes.clone()?;

@@ -11,7 +11,7 @@ use fencedlock_client::random::random_bytes;
 use fencedlock_core::{
     api::{
         FencedLock, FencedLockStatus, GuardMode, InFlight, ServiceAccountBoundary, WriteBoundary,
-        conditions::reason, kinds::WriteBoundarySpecExt,
+        conditions::reason,
     },
     epoch::{Epoch, Holder},
     util::digest::hex,

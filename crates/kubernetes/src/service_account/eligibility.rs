@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use fencedlock_client::apiserver;
 use fencedlock_core::{
     api::{LenientLease, conditions::reason},
-    epoch::{Holder, HolderExt, pod::PodView},
+    epoch::{Holder, pod::PodView},
     util::text::shorten,
 };
 use fencedlock_store::StoreError;

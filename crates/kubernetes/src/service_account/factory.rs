@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_store::{Backend, PermissionReader, Store, StoreContext, StoreError};
 use futures::future::BoxFuture;
 
@@ -24,7 +24,7 @@ impl Store for AccountStore {
     fn backend(
         &self,
         context: &StoreContext,
-        boundary: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(AccountGuard::new(

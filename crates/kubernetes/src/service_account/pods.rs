@@ -3,7 +3,7 @@
 use fencedlock_client::apiserver;
 use fencedlock_core::epoch::{
     pod::{PodView, RunState},
-    recent::{RecentOwner, RecentOwnerExt},
+    recent::RecentOwner,
 };
 use fencedlock_store::StoreError;
 use k8s_openapi::{

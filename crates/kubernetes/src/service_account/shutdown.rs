@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::epoch::{Holder, HolderExt, term::LeaseView};
+use fencedlock_core::epoch::{Holder, term::LeaseView};
 use k8s_openapi::{
     api::core::v1::{ContainerStatus, Pod},
     jiff::{SignedDuration, Timestamp},

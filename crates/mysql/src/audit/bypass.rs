@@ -2,15 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencedlock_core::api::{
-    Fix, FixExt, LimitName, MySqlBoundary, MySqlBoundaryExt, REASON_TO_WRITE,
-};
+use fencedlock_core::api::{Fix, LimitName, MySqlBoundary, REASON_TO_WRITE};
 use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
-    RefusedLogins, RefusedLoginsExt,
+    RefusedLogins,
     change_detector::fingerprint,
-    write_access,
-    write_access::{IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},
+    write_access::{self, IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},
 };
 use serde_json::json;
 

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock_core::api::{MySqlBoundary, MySqlBoundaryExt};
+use fencedlock_core::api::MySqlBoundary;
 use fencedlock_rules::{
     coverage::{GuardId, GuardPlan, Permissions, Target, Writable},
     typos,

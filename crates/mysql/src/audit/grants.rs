@@ -1,8 +1,6 @@
 //! Builds the statements that grant what the operator lacks, for the connected server. `guard print` grants the same,
 //! in a script that suits every server.
 
-use fencedlock_core::api::MySqlBoundaryExt;
-
 use crate::{
     connection::{
         error::Result,

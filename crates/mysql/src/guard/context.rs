@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::api::{BoundarySpecAdditions, MySqlBoundary};
+use fencedlock_core::api::MySqlBoundary;
 use fencedlock_store::{
     Connector, StoreError, access::PerConnector, blocked::BlockedActivations, sql_rules,
 };
@@ -27,7 +27,8 @@ pub struct BoundaryState {
 pub(crate) struct Context {
     pub access: Connector,
     pub spec: MySqlBoundary,
-    pub additions: BoundarySpecAdditions,
+    /// `spec.acceptSideEffects`.
+    pub accepted_effects: Vec<String>,
     pub template: Template,
     pub uid: String,
     pub generation: i64,

@@ -1,6 +1,6 @@
 //! Installs a guard with checked transactions on a test server, without an operator (`fencedlock guard install-for-tests`).
 
-use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, MySqlBoundary};
+use fencedlock_core::api::{GuardMode, MySqlBoundary};
 use fencedlock_store::{Connector, manual_guard::TestGuardRequest, scheduler::Schedulers};
 use serde_json::json;
 
@@ -55,7 +55,7 @@ fn context(request: &TestGuardRequest<'_>, writer: &str) -> Result<Context> {
         server: SharedServer::new(&access, request.namespace, &Schedulers::default()),
         access,
         spec,
-        additions: BoundarySpecAdditions::default(),
+        accepted_effects: Vec::new(),
         template,
         uid: String::new(),
         generation: 0,

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use fencedlock_core::api::{GuardMode, MySqlBoundaryExt};
+use fencedlock_core::api::GuardMode;
 use fencedlock_store::{Activation, Owner, StoreError};
 
 use super::{

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{
-    api::{GuardMode, MySqlBoundary, MySqlBoundaryExt},
+    api::{GuardMode, MySqlBoundary},
     epoch::{Epoch, Holder},
     util::digest::hash,
 };

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use fencedlock_core::{
     api::KeyFences,
     epoch::{Epoch, EpochFloor, recover::MARGIN},
-    with_fields,
 };
 use fencedlock_store::{Activation, StoreError, blocked, sql_rules};
 
@@ -322,8 +321,8 @@ pub(crate) async fn summary(
         "select count(*) from {SCHEMA}.key_fences where guard = {} and claim is not null",
         template.key()
     );
-    Ok(with_fields!(KeyFences {
+    Ok(KeyFences {
         estimated_count: session.one(&sql).await?.number(0),
-        applied_floor: row.applied_floor
-    }))
+        applied_floor: row.applied_floor,
+    })
 }

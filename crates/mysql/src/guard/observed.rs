@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use fencedlock_core::{
     api::{GuardMode, ObservedWriter},
     util::text::{printable, shorten},
-    with_fields,
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
@@ -271,18 +270,16 @@ pub(crate) async fn writers(
          login, target"
     );
 
-    let writer = |row: &Row| {
-        with_fields!(ObservedWriter {
-            role: shorten(&row.text(0), MAX_NAME),
-            target: Some(shorten(&row.text(1), MAX_NAME)),
-            count: Some(row.number(2)),
-            last_at: row
-                .text(3)
-                .parse()
-                .ok()
-                .and_then(|second| Timestamp::from_second(second).ok())
-                .map(Time),
-        })
+    let writer = |row: &Row| ObservedWriter {
+        role: shorten(&row.text(0), MAX_NAME),
+        target: Some(shorten(&row.text(1), MAX_NAME)),
+        count: Some(row.number(2)),
+        last_at: row
+            .text(3)
+            .parse()
+            .ok()
+            .and_then(|second| Timestamp::from_second(second).ok())
+            .map(Time),
     };
 
     Ok(session.query(&sql).await?.iter().map(writer).collect())

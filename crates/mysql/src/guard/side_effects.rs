@@ -26,7 +26,7 @@ pub(crate) async fn unaccepted(
     };
     let observes_tables =
         context.template.mode == GuardMode::Observe && context.template.has_tables;
-    if observes_tables && !conflicts.is_accepted(&context.additions) {
+    if observes_tables && !conflicts.is_accepted(&context.accepted_effects) {
         let rows = session
             .query("show global variables like 'innodb_snapshot_isolation'")
             .await?;
@@ -56,7 +56,7 @@ pub(crate) fn withholds(effect: &SideEffect, template: &Template, installed: &In
 /// The effect of creating a routine, if this server has a replica and the boundary does not accept it.
 pub(crate) fn unaccepted_on_replicas(context: &Context, server: &Server) -> Option<SideEffect> {
     Some(filtered_replicas())
-        .filter(|effect| server.has_replicas() && !effect.is_accepted(&context.additions))
+        .filter(|effect| server.has_replicas() && !effect.is_accepted(&context.accepted_effects))
 }
 
 /// A filter on tables skips CREATE SCHEMA, but no statement on a routine. The primary cannot see its replicas' filters.

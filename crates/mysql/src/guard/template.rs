@@ -1,7 +1,7 @@
 //! Names and renders the objects of a guard (docs/development/design.md, MySQL).
 
 use fencedlock_core::{
-    api::{GuardMode, MySqlBoundary, MySqlBoundaryExt},
+    api::{GuardMode, MySqlBoundary},
     epoch::claim::prefix,
     util::{digest::hash, sql::render},
 };

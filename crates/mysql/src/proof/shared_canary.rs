@@ -1,6 +1,6 @@
 //! Lets one canary count for all guards of a server that differ only in their names.
 
-use fencedlock_store::proof::{ProbeResults, ProbeResultsExt};
+use fencedlock_store::proof::ProbeResults;
 use tokio::time::Instant;
 
 use super::canary;

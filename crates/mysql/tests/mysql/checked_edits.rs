@@ -384,7 +384,7 @@ async fn transactions_are_added_beside_a_replica_only_once_the_boundary_accepts_
             .unwrap()
             .ends_with("-checked")
     );
-    prove(&both.with_additions(accepting_replicas())).await;
+    prove(&both.accepting(&["FilteredReplicas"])).await;
     assert!(
         worker
             .take_checked("k")

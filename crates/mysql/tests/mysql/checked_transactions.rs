@@ -397,9 +397,7 @@ async fn a_replica_neither_refuses_the_owner_nor_waits_for_its_transactions() {
         let rows = primary.sql(&format!("{INSERT}; {COUNT}"));
         eventually("the replica", async || replica.sql(COUNT) == rows).await;
     };
-    let backend = primary
-        .checking("Enforce")
-        .with_additions(accepting_replicas());
+    let backend = primary.checking("Enforce").accepting(&["FilteredReplicas"]);
     assert_eq!(prove(&backend).await.bypasses(), []);
     let (mut worker, mut reader) = (
         primary.session("worker").await,

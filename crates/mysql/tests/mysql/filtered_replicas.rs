@@ -64,7 +64,7 @@ async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
     primary.sql("drop user second");
     for mode in ["Observe", "Enforce", "Observe", "Observe"] {
         let backend =
-            backend_at(url.clone(), None, &declared(mode)).with_additions(accepting_replicas());
+            backend_at(url.clone(), None, &declared(mode)).accepting(&["FilteredReplicas"]);
         assert_eq!(
             examine(&backend.with_database_epochs(Some(true)))
                 .await
@@ -116,6 +116,6 @@ async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() 
     assert_follows(&primary, &replica).await;
 
     // The twin: the accepted effect is real.
-    examine(&backend.with_additions(accepting_replicas())).await;
+    examine(&backend.accepting(&["FilteredReplicas"])).await;
     eventually("the replica to stop", async || has_stopped(&replica)).await;
 }

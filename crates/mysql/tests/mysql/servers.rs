@@ -297,7 +297,7 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
          'admin'; set global rpl_semi_sync_{copy}_enabled = 1; start replica",
         primary.port
     ));
-    let backend = primary.enforcing().with_additions(accepting_replicas());
+    let backend = primary.enforcing().accepting(&["FilteredReplicas"]);
     activate(&backend, 1).await;
     eventually("the asynchronous replica to be reported", async || {
         limits(&examine(&backend).await) == ["FailoverMayForget"]

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::api::BoundarySpecAdditions;
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Backend, proof::conclude};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
@@ -408,9 +407,7 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
 
     // The twin: the accepted effect is real.
     let unaccepted = lock.backend.clone();
-    let accepted: BoundarySpecAdditions =
-        serde_json::from_value(json!({"acceptSideEffects": ["SnapshotConflicts"]})).unwrap();
-    lock.backend = lock.backend.with_additions(accepted);
+    lock.backend = lock.backend.accepting(&["SnapshotConflicts"]);
     assert_eq!(examine(&lock.backend).await.notes(), [""; 0]);
     let mut former = server.claiming("worker", &lock.hand_over().await).await;
     let mut web = server.session("web").await;

@@ -144,7 +144,7 @@ async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accep
         );
 
         // The replica lacks the stored tables, so it stops applying. It stays connected.
-        stored.backend = stored.backend.with_additions(accepting_replicas());
+        stored.backend = stored.backend.accepting(&["FilteredReplicas"]);
         assert!(is_proven(&stored.examine_under_writes(&known()).await));
         assert!(stored.starts_no_snapshot().await, "{release}");
     }

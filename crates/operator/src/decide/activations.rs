@@ -4,11 +4,11 @@ use fencedlock_core::{
     api::{
         Fence, LockClass, Reacquire, WriteBoundary,
         conditions::reason,
-        kinds::{PodIdentity, WriteBoundarySpecExt, needs_restart_drain},
+        kinds::{PodIdentity, needs_restart_drain},
     },
     epoch::{
-        grant, recent,
-        recent::RecentOwner,
+        grant,
+        recent::{self, RecentOwner},
         recorded::{Grant, GrantState},
     },
 };

@@ -5,12 +5,9 @@
 use std::sync::Arc;
 
 use fencedlock_core::{
-    api,
     api::{
-        Drill, Extended, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary,
-        WriteBoundaryStatus,
-        conditions::ConditionDraft,
-        kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
+        self, Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary,
+        WriteBoundaryStatus, conditions::ConditionDraft,
     },
     epoch::{Epoch, recover},
     util::text::{shorten, truncate_to_seconds},
@@ -47,7 +44,7 @@ pub(crate) struct UnreportedResults {
 #[derive(Clone, Debug)]
 pub(crate) struct BoundarySnapshot<'a> {
     /// The boundary.
-    pub boundary: &'a Extended<WriteBoundary>,
+    pub boundary: &'a WriteBoundary,
     /// The boundary's lock, if it exists and is readable.
     pub lock: Option<&'a FencedLock>,
     /// The lock's state, as input to the verdict.
@@ -119,7 +116,6 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
 
     let facts = fencedlock_rules::boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
-        refuses_by: boundary.additions.spec.external.refuses_by,
         field_errors: &observed.field_errors,
         target_shared: None,
         lock: lock_state,
@@ -311,6 +307,7 @@ fn next_status(
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),
         conditions: next_conditions(observed, &before, evaluation),
+        ..before.clone()
     };
 
     let has_new_refusals = before.guard_counter.is_some() && newly_refused(observed) > 0;
@@ -552,7 +549,6 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::with_fields;
     use fencedlock_store::proof::{ClaimForm, GuardScope, Profile};
     use serde_json::json;
 
@@ -621,10 +617,7 @@ mod tests {
     }
 
     /// A boundary at epoch 7 of a lock whose owner has epoch 8.
-    fn observed<'a>(
-        boundary: &'a Extended<WriteBoundary>,
-        lock: &'a FencedLock,
-    ) -> BoundarySnapshot<'a> {
+    fn observed<'a>(boundary: &'a WriteBoundary, lock: &'a FencedLock) -> BoundarySnapshot<'a> {
         BoundarySnapshot {
             boundary,
             lock: Some(lock),
@@ -681,7 +674,6 @@ mod tests {
             last_refused: Some("role app".into()),
             ..begun.clone()
         };
-        let boundary = Extended::from(boundary);
         let seen = observed(&boundary, &lock);
         let unreported = UnreportedResults {
             refused: unreported,
@@ -778,10 +770,10 @@ mod tests {
                     fence: fence.clone().filter(|_| went_back),
                     ..UnreportedResults::default()
                 };
-                let keys = Some(with_fields!(api::KeyFences {
+                let keys = Some(api::KeyFences {
                     estimated_count: highest,
-                    applied_floor
-                }));
+                    applied_floor,
+                });
                 decide(&BoundarySnapshot {
                     fence,
                     keys,
@@ -802,10 +794,10 @@ mod tests {
             assert_eq!(epoch(status.fence.as_ref()).map(Epoch::get), Some(highest));
             assert_eq!(
                 status.keys,
-                Some(with_fields!(api::KeyFences {
+                Some(api::KeyFences {
                     estimated_count: highest,
                     applied_floor
-                }))
+                })
             );
         }
     }
@@ -910,7 +902,7 @@ mod tests {
             let grant = json!({"epoch": 8, "holder": "x", "state": state, "since": "2026-12-01T00:00:00Z", "term": term});
             let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock", "metadata": {"name": "a"},
                 "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}}, "status": {"epoch": 8, "grant": grant}});
-            let boundary = Extended::from(boundary("Postgres"));
+            let boundary = boundary("Postgres");
             let lock = serde_json::from_value(lock).unwrap();
             let fence = |observed: &BoundarySnapshot<'_>| {
                 let decision = decide(observed);
@@ -960,10 +952,10 @@ mod tests {
                 fence: Some(Some(at(7))),
                 ..before
             };
-            let written = Extended::from(WriteBoundary {
+            let written = WriteBoundary {
                 status: Some(decide(&activated).status),
-                ..boundary.object.clone()
-            });
+                ..boundary.clone()
+            };
             let again = BoundarySnapshot {
                 boundary: &written,
                 ..activated

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{BoundaryStatusAdditions, ReplicationStatus};
+use fencedlock_core::api::{ReplicationStatus, WriteBoundaryStatus};
 use fencedlock_rules::refusals::lockout;
 use k8s_openapi::jiff::Timestamp;
 
@@ -23,8 +23,8 @@ const STANDBY_EXPIRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The inputs to a plan that do not affect the boundary's verdict.
 pub(crate) struct BoundaryContext {
-    /// The recorded additions to the status, updated with the times and logins from the last proof.
-    pub(crate) additions: BoundaryStatusAdditions,
+    /// The recorded status, updated with the times and logins from the last proof.
+    pub(crate) updated: WriteBoundaryStatus,
     pub(crate) problems: ProblemFacts,
     /// Whether a read of permissions is running or about to start.
     pub(crate) is_reading_permissions: bool,
@@ -35,8 +35,8 @@ pub(crate) struct BoundaryContext {
 /// What a reconcile does for a boundary.
 pub(crate) struct BoundaryPlan {
     pub(crate) decision: BoundaryDecision,
-    /// The fields of the next status that the released type lacks.
-    pub(crate) additions: BoundaryStatusAdditions,
+    /// The whole next status.
+    pub(crate) status: WriteBoundaryStatus,
     /// The Events to publish on the boundary's lock after the status is written.
     pub(crate) lock_events: Vec<EventDraft>,
     /// What the status must wait for, if anything.
@@ -48,7 +48,7 @@ pub(crate) struct BoundaryPlan {
 /// Plans a boundary's next status and Events.
 pub(crate) fn decide(observed: &BoundarySnapshot<'_>, context: &BoundaryContext) -> BoundaryPlan {
     let decision = boundary::decide(observed);
-    let (additions, lock_events) = next_additions(observed, context, &decision);
+    let (status, lock_events) = whole_status(observed, context, &decision);
 
     BoundaryPlan {
         deferral: deferral::of_status(
@@ -57,20 +57,28 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>, context: &BoundaryContext)
             context.is_reading_permissions,
             context.are_locks_waiting,
         ),
-        until: next_change(observed, &decision, &additions),
+        until: next_change(observed, &decision, &status),
         decision,
-        additions,
+        status,
         lock_events,
     }
 }
 
-/// The additions with the next refusals, problems and replication, and the Events about the new refusals.
-fn next_additions(
+/// The decided status with the next refusals, problems and replication, and the Events about the new refusals.
+fn whole_status(
     observed: &BoundarySnapshot<'_>,
     context: &BoundaryContext,
     decision: &BoundaryDecision,
-) -> (BoundaryStatusAdditions, Vec<EventDraft>) {
-    let mut next = context.additions.clone();
+) -> (WriteBoundaryStatus, Vec<EventDraft>) {
+    let updated = context.updated.clone();
+    let mut next = WriteBoundaryStatus {
+        mode: updated.mode,
+        checked_at: updated.checked_at,
+        last_claim_at: updated.last_claim_at,
+        exempt_logins: updated.exempt_logins,
+        unlisted_writers: updated.unlisted_writers,
+        ..decision.status.clone()
+    };
 
     let new_refusals = NewRefusals {
         boundary: observed.boundary,
@@ -81,13 +89,7 @@ fn next_additions(
     };
     let lock_events = refusals::update(&new_refusals, &mut next);
 
-    next.problems = problems::of_boundary(
-        observed,
-        &context.problems,
-        &decision.evaluation,
-        &decision.status,
-        &next,
-    );
+    next.problems = problems::of_boundary(observed, &context.problems, &decision.evaluation, &next);
     next.replication = observed
         .replication
         .clone()
@@ -100,10 +102,10 @@ fn next_additions(
 fn next_change(
     observed: &BoundarySnapshot<'_>,
     decision: &BoundaryDecision,
-    additions: &BoundaryStatusAdditions,
+    status: &WriteBoundaryStatus,
 ) -> Option<Timestamp> {
     let lockout_ends =
-        lockout(observed.boundary, &additions.refusals, observed.now).map(|(_, until)| until);
+        lockout(observed.boundary, &status.refusals, observed.now).map(|(_, until)| until);
     let standby_expires = observed
         .replication
         .as_ref()

@@ -1,16 +1,15 @@
 //! The rules for guards whose boundary or lock is deleted (docs/development/design.md, Deleting a boundary or a lock). Pure.
 
 use fencedlock_core::api::{
-    BoundaryVerdict, DeletionPolicy, Extended, FencedLock, GuardMode, StoreIdExt, WriteBoundary,
-    WriteBoundarySpec, WriteBoundaryStatus,
+    BoundaryVerdict, DeletionPolicy, FencedLock, GuardMode, WriteBoundary, WriteBoundarySpec,
+    WriteBoundaryStatus,
     conditions::{boundary as on_boundary, find, reason},
-    kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::installation::record::Missing;
 
 /// Whether the boundary has `deletionPolicy: Open`.
-pub(crate) fn opens(boundary: &Extended<WriteBoundary>) -> bool {
-    boundary.additions.spec.deletion_policy == Some(DeletionPolicy::Open)
+pub(crate) fn opens(boundary: &WriteBoundary) -> bool {
+    boundary.spec.deletion_policy == Some(DeletionPolicy::Open)
 }
 
 pub(crate) fn enforces(spec: &WriteBoundarySpec) -> bool {
@@ -81,7 +80,7 @@ pub(crate) fn without_evidence(boundary: &WriteBoundary) -> WriteBoundary {
 /// The objects that now have the names of a boundary and of its lock, read without the cache.
 #[derive(Debug, Default)]
 pub(crate) struct LiveObjects {
-    pub(crate) boundary: Option<Extended<WriteBoundary>>,
+    pub(crate) boundary: Option<WriteBoundary>,
     pub(crate) lock: Option<FencedLock>,
 }
 
@@ -104,17 +103,16 @@ pub(crate) fn next_step(
 ) -> DeletionStep {
     let uid = &seen.metadata.uid;
     let is_relied_on = match &live.boundary {
-        Some(same) if same.object.metadata.uid == *uid => {
+        Some(same) if same.metadata.uid == *uid => {
             if deleted == Missing::Boundary || live.lock.is_some() || !opens(same) {
                 return DeletionStep::Keep;
             }
             // The proof would count again for a new lock of this name.
-            same.object
-                .status
+            same.status
                 .as_ref()
                 .is_some_and(|status| status.proof.is_some())
         }
-        Some(new) if live.lock.is_some() && store_of(&new.object.spec) == store_of(&seen.spec) => {
+        Some(new) if live.lock.is_some() && store_of(&new.spec) == store_of(&seen.spec) => {
             return DeletionStep::Keep;
         }
         _ => {

@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{
         BoundaryVerdict, FencedLockStatus, MAX_BOUNDARIES, WriteBoundaryStatus,
         conditions::{boundary as on_boundary, find, is_false, lock as on_lock, reason},
-        kinds::{AfterDeletion, BoundaryTypeExt},
+        kinds::AfterDeletion,
     },
     epoch::{
         Epoch,

@@ -6,16 +6,14 @@
 
 use fencedlock_core::{
     api::{
-        FORGET_STANDBY_ANNOTATION, FencedLock, Fix, FixExt, KeyFences, LimitName,
-        ReplicationStatus, RequiredRecovery, Standby, StandbyState, WriteBoundary,
-        conditions::reason,
+        FORGET_STANDBY_ANNOTATION, FencedLock, Fix, KeyFences, LimitName, ReplicationStatus,
+        RequiredRecovery, Standby, StandbyState, WriteBoundary, conditions::reason,
     },
     epoch::{
         Epoch, EpochFloor,
         recover::{MARGIN, MAX_FLOOR},
     },
     util::text::{and_more, shorten},
-    with_fields,
 };
 use fencedlock_rules::{
     evidence::BoundaryEvidence,
@@ -112,10 +110,10 @@ pub(crate) enum Recoverer {
 /// What is known about a boundary whose status has no `replication`: an earlier operator wrote it, or an older CRD
 /// pruned the field. The verdict may still show evidence.
 pub(crate) fn inherit(boundary: &WriteBoundary) -> ReplicationStatus {
-    let mut known = with_fields!(ReplicationStatus {
+    let mut known = ReplicationStatus {
         forget_request: forget_request(boundary),
         ..ReplicationStatus::default()
-    });
+    };
     let Some(status) = &boundary.status else {
         return known;
     };
@@ -198,11 +196,11 @@ fn require_recovery(known: &mut ReplicationStatus, cause: String, lock: &LockFac
         .as_ref()
         .and_then(|recovery| recovery.continues_above);
     let highest = lock.highest_epoch.max(earlier.unwrap_or_default());
-    known.recovery = Some(with_fields!(RequiredRecovery {
+    known.recovery = Some(RequiredRecovery {
         cause,
         epoch_floor: lock.floor,
         continues_above: lock.floor.map(|_| floor_above(highest)),
-    }));
+    });
 }
 
 /// A floor that is more than [`MARGIN`] above an epoch. It is rounded, so that operator replicas choose the same one.

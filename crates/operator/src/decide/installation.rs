@@ -4,7 +4,6 @@ use fencedlock_core::{
     api::{
         FencedLock, Problem, WriteBoundary,
         conditions::{boundary::GUARD_INSTALLED, find, reason},
-        kinds::BoundaryTypeExt,
     },
     util::text::with_sentence,
 };
@@ -92,7 +91,6 @@ fn is_installed(boundary: &WriteBoundary) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::ProblemExt;
     use serde_json::json;
 
     use super::*;

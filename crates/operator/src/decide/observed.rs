@@ -6,10 +6,7 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{
-        Extended, FencedLock, Problem, ReceiverCheck, WriteBoundary, WriteBoundarySpec,
-        kinds::WriteBoundarySpecExt,
-    },
+    api::{FencedLock, Problem, WriteBoundary, WriteBoundarySpec},
     epoch::{
         Epoch, Holder,
         grant::LeaseRead,
@@ -42,16 +39,8 @@ impl BoundaryEntry {
         Some(&object.spec)
     }
 
-    /// Like [`Self::spec`], with `spec.external.refusesBy`.
-    pub(crate) fn spec_and_check(&self) -> Option<(&WriteBoundarySpec, Option<ReceiverCheck>)> {
-        let BoundaryEntryState::Present { object, .. } = &self.state else {
-            return None;
-        };
-        Some((&object.spec, object.additions.spec.external.refuses_by))
-    }
-
     /// The boundary's name, object and evidence, if it exists and refers to this lock.
-    pub(crate) fn present(&self) -> Option<(&str, &Extended<WriteBoundary>, &Evidence)> {
+    pub(crate) fn present(&self) -> Option<(&str, &WriteBoundary, &Evidence)> {
         let BoundaryEntryState::Present {
             object, evidence, ..
         } = &self.state
@@ -81,7 +70,7 @@ pub enum BoundaryEntryState {
     /// The boundary exists and refers to this lock.
     Present {
         /// The object.
-        object: Arc<Extended<WriteBoundary>>,
+        object: Arc<WriteBoundary>,
         /// Schema violations in the spec.
         field_errors: Vec<FieldError>,
         /// Evidence of the boundary's behaviour.

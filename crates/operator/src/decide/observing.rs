@@ -1,6 +1,6 @@
 //! Reduces the report of a proof in mode Observe to the findings for a boundary's status. Pure.
 
-use fencedlock_core::{api::UnlistedWriters, util::text::shorten, with_fields};
+use fencedlock_core::{api::UnlistedWriters, util::text::shorten};
 use fencedlock_rules::conditions::observing::{LoginComparison, ObserveFindings};
 use fencedlock_store::{Examination, RefusedLogins, logins::quoted_names};
 
@@ -43,12 +43,12 @@ pub(crate) fn unlisted_writers(report: &Examination) -> Option<UnlistedWriters> 
         .as_ref()
         .filter(|logins| !logins.unlisted.is_empty())?
         .unlisted;
-    Some(with_fields!(UnlistedWriters {
+    Some(UnlistedWriters {
         count: u32::try_from(all.len()).unwrap_or(u32::MAX),
         names: all
             .iter()
             .take(MAX_UNLISTED)
             .map(|name| shorten(name, MAX_NAME))
             .collect(),
-    }))
+    })
 }

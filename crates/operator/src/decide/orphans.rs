@@ -1,10 +1,7 @@
 //! Messages about orphaned guards, whose WriteBoundary was deleted. Such a guard admits only its last owner,
 //! and the operator activates no new one (docs/development/design.md, Recovery).
 
-use fencedlock_core::{
-    api::{BoundaryType, kinds::BoundaryTypeExt},
-    util::text::and_more,
-};
+use fencedlock_core::{api::BoundaryType, util::text::and_more};
 use fencedlock_rules::finding::{Finding, FindingSubject, Reason};
 use fencedlock_store::proof::OtherGuard;
 

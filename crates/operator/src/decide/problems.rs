@@ -1,7 +1,7 @@
 //! Decides a boundary's `status.problems`. Pure.
 
 use fencedlock_core::{
-    api::{BoundaryStatusAdditions, Problem, WriteBoundaryStatus},
+    api::{Problem, WriteBoundaryStatus},
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::{
@@ -40,21 +40,20 @@ pub(crate) fn of_boundary(
     facts: &ProblemFacts,
     evaluation: &BoundaryEvaluation,
     status: &WriteBoundaryStatus,
-    next: &BoundaryStatusAdditions,
 ) -> Vec<Problem> {
     let boundary = observed.boundary;
     let lacks_results =
         !facts.has_result || observed.coverage.is_none() && status.coverage.is_some();
     if lacks_results
         && facts.preview.is_none()
-        && !next.problems.is_empty()
+        && !status.problems.is_empty()
         && boundary.status.as_ref() == Some(status)
     {
         // The process that recorded these problems had results that this one still lacks.
-        return next.problems.clone();
+        return status.problems.clone();
     }
 
-    let lockout = refusals::lockout(boundary, &next.refusals, observed.now);
+    let lockout = refusals::lockout(boundary, &status.refusals, observed.now);
     // Workers that own both locks are not refused, so two guards that enforce are reported only with a lock-out.
     let shared_writer = facts
         .shared_writer
@@ -65,7 +64,6 @@ pub(crate) fn of_boundary(
     let checks = Checks {
         lockout: lockout.as_ref().map(|(problem, _)| problem),
         shared_writer,
-        refuses_by: boundary.additions.spec.external.refuses_by,
         field_errors: &observed.field_errors,
         gaps: facts.gaps.as_ref(),
         other_locks: &facts.other_locks,
@@ -85,7 +83,10 @@ pub(crate) fn of_boundary(
 
     dated(
         problems::bounded(problems, BOUNDARY_BOUNDS),
-        next.checked_at.as_ref().map_or(observed.now, |time| time.0),
+        status
+            .checked_at
+            .as_ref()
+            .map_or(observed.now, |time| time.0),
     )
 }
 

@@ -1,13 +1,9 @@
 //! Decides a boundary's `status.refusals`, and the Events about them on its lock. Pure.
 
 use fencedlock_core::{
-    api::{
-        BoundaryStatusAdditions, RefusalCause, RefusalGroup, WriteBoundary, WriteBoundaryStatus,
-        conditions::reason, kinds::WriteBoundarySpecExt,
-    },
+    api::{RefusalCause, RefusalGroup, WriteBoundary, WriteBoundaryStatus, conditions::reason},
     epoch::Epoch,
     util::text::{shorten, truncate_to_seconds},
-    with_fields,
 };
 use fencedlock_rules::refusals::{describe, record};
 use fencedlock_store::{Examination, proof::examination::RefusalDetail};
@@ -29,17 +25,14 @@ pub(crate) struct NewRefusals<'a> {
     pub(crate) now: Timestamp,
 }
 
-/// Adds the refusals to the recorded `additions`. Returns the Events for the lock.
-pub(crate) fn update(
-    new: &NewRefusals<'_>,
-    additions: &mut BoundaryStatusAdditions,
-) -> Vec<EventDraft> {
+/// Adds the refusals to the recorded `status`. Returns the Events for the lock.
+pub(crate) fn update(new: &NewRefusals<'_>, status: &mut WriteBoundaryStatus) -> Vec<EventDraft> {
     let detail = new
         .examination
         .map_or(&RefusalDetail::Unknown, |examination| {
             &examination.refusal_detail
         });
-    let baseline = additions.unclaimed_counter.unwrap_or_default();
+    let baseline = status.unclaimed_counter.unwrap_or_default();
 
     // Both counters in a status must be from one reading.
     if let RefusalDetail::Unclaimed(counter) = *detail
@@ -47,7 +40,7 @@ pub(crate) fn update(
             .examination
             .is_some_and(|examination| examination.refused == new.next.guard_counter)
     {
-        additions.unclaimed_counter = (counter > 0).then_some(counter.min(Epoch::MAX_VALUE));
+        status.unclaimed_counter = (counter > 0).then_some(counter.min(Epoch::MAX_VALUE));
     }
 
     let spec = &new.boundary.spec;
@@ -72,7 +65,7 @@ pub(crate) fn update(
 
     let mut events = Vec::new();
     for (cause, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
-        let group = with_fields!(RefusalGroup {
+        let group = RefusalGroup {
             cause,
             count,
             last_at: Some(Time(truncate_to_seconds(new.now))),
@@ -81,9 +74,9 @@ pub(crate) fn update(
                 .iter()
                 .map(|login| shorten(login, MAX_LOGIN))
                 .collect(),
-        });
+        };
         let event = event(&new.boundary.name_any(), &group);
-        events.extend(record(&mut additions.refusals, group).then_some(event));
+        events.extend(record(&mut status.refusals, group).then_some(event));
     }
 
     events
@@ -164,11 +157,12 @@ mod tests {
             }),
             now: Timestamp::UNIX_EPOCH,
         };
-        let mut additions = with_fields!(BoundaryStatusAdditions {
-            unclaimed_counter: Some(3)
-        });
-        let events = update(&new, &mut additions);
-        assert_eq!(events.len(), additions.refusals.len());
+        let mut status = WriteBoundaryStatus {
+            unclaimed_counter: Some(3),
+            ..Default::default()
+        };
+        let events = update(&new, &mut status);
+        assert_eq!(events.len(), status.refusals.len());
         let note = |event: EventDraft| {
             event
                 .note
@@ -176,7 +170,7 @@ mod tests {
         };
         (
             events.into_iter().map(note).collect(),
-            additions.unclaimed_counter,
+            status.unclaimed_counter,
         )
     }
 

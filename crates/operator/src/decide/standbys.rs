@@ -6,7 +6,6 @@
 use fencedlock_core::{
     api::{Standby, StandbyState},
     util::text::{printable, shorten, truncate_to_seconds},
-    with_fields,
 };
 use fencedlock_store::Replication;
 use k8s_openapi::{
@@ -93,10 +92,10 @@ fn disconnected(standby: Standby, now: Timestamp) -> Option<Standby> {
 }
 
 fn missing(name: String, now: Timestamp) -> Standby {
-    with_fields!(Standby {
+    Standby {
         forget_at: Some(after(now, MEMORY)),
         ..Standby::new(name, StandbyState::Missing)
-    })
+    }
 }
 
 /// Removes the new primary from the standbys. If it reports no known name, each standby that is at risk gets a grace

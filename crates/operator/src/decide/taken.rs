@@ -30,7 +30,7 @@ pub(super) fn external_owner(
         .filter_map(|entry| match &entry.state {
             BoundaryEntryState::Present {
                 object, evidence, ..
-            } if spec.is_taken_at(&object.spec) => Some((&entry.name, &object.object, evidence)),
+            } if spec.is_taken_at(&object.spec) => Some((&entry.name, &**object, evidence)),
             _ => None,
         });
     let mut all: Vec<(&String, &WriteBoundary, &Evidence)> = present.collect();

@@ -2,9 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use fencedlock_core::api::{
-    BoundaryType, Extended, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{BoundaryType, FencedLock, WriteBoundary};
 use fencedlock_rules::{conditions::ActivationState, evidence::Evidence, transactions};
 use fencedlock_store::{Owner, fence::owner};
 use k8s_openapi::jiff::Timestamp;
@@ -181,7 +179,6 @@ fn state(
     match found.object {
         Err(malformed) => BoundaryEntryState::Malformed(malformed.error),
         Ok(boundary) => {
-            let boundary = Extended::new(boundary, found.additions);
             let has_backend = shard.backends.reader(&boundary).is_some();
             BoundaryEntryState::Present {
                 field_errors: schema_errors::of_boundary(
@@ -199,7 +196,7 @@ fn state(
 
 /// The evidence for the lock's verdict. The proof of a ServiceAccount boundary counts only while its status
 /// contains one, because another replica may have withdrawn it.
-fn evidence_for_lock(shard: &Shard, boundary: &Extended<WriteBoundary>) -> Evidence {
+fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
     let mut evidence = evidence(shard, boundary, Timestamp::now());
     if let Evidence::Seen(seen) = &mut evidence
         && boundary.spec.fenced_account().is_some()
@@ -211,11 +208,7 @@ fn evidence_for_lock(shard: &Shard, boundary: &Extended<WriteBoundary>) -> Evide
 }
 
 /// The evidence from the boundary's proofs, its coverage check, and what is remembered about its standbys.
-pub(crate) fn evidence(
-    shard: &Shard,
-    boundary: &Extended<WriteBoundary>,
-    now: Timestamp,
-) -> Evidence {
+pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) -> Evidence {
     let Some(backend) = shard.backends.reader(boundary) else {
         return Evidence::NotImplemented;
     };

@@ -1,6 +1,6 @@
 //! Gathers the inputs to a decision about one write boundary.
 
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::{
     conditions::health::StoreHealth,
     evidence::{BoundaryEvidence, Evidence, LockState},
@@ -30,15 +30,11 @@ pub(crate) struct Declaration {
     pub(crate) postponed: Option<String>,
     /// The boundary without its evidence, if its guard may have been opened after its lock was deleted. Its proof is
     /// then void, and no new proof may run, because that would close the guard again.
-    pub(crate) unproven: Option<Extended<WriteBoundary>>,
+    pub(crate) unproven: Option<WriteBoundary>,
 }
 
 /// Looks up a boundary's lock, and compares the two declarations.
-pub(crate) fn declaration(
-    shard: &Shard,
-    key: &ObjectKey,
-    boundary: &Extended<WriteBoundary>,
-) -> Declaration {
+pub(crate) fn declaration(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary) -> Declaration {
     let lock_key = key.sibling(&boundary.spec.lock_ref.name);
     let cached = shard.caches.locks.object(&lock_key);
     let lock_state = match &cached {
@@ -50,12 +46,7 @@ pub(crate) fn declaration(
 
     let may_be_open =
         cached.is_none() && deletion::opens(boundary) && deletion::enforces(&boundary.spec);
-    let unproven = may_be_open.then(|| {
-        Extended::new(
-            deletion::without_evidence(boundary),
-            boundary.additions.clone(),
-        )
-    });
+    let unproven = may_be_open.then(|| deletion::without_evidence(boundary));
 
     let lock = cached.and_then(Result::ok);
     let older = lock
@@ -94,7 +85,7 @@ pub(crate) fn is_activated(
 pub(crate) fn gather<'a>(
     shard: &Shard,
     key: &ObjectKey,
-    boundary: &'a Extended<WriteBoundary>,
+    boundary: &'a WriteBoundary,
     declaration: &'a Declaration,
     hides_fence: bool,
 ) -> BoundarySnapshot<'a> {
@@ -171,10 +162,7 @@ pub(crate) async fn context(
     let boundary = observed.boundary;
     BoundaryContext {
         problems: problems::of_boundary(shard, observed).await,
-        additions: shard
-            .jobs
-            .proofs
-            .times(boundary, &boundary.additions.status),
+        updated: shard.jobs.proofs.times(boundary),
         is_reading_permissions: will_read_permissions || shard.jobs.coverage.is_running(key),
         are_locks_waiting: shard.lock_queue.has_backlog(),
     }

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use fencedlock_client::apiserver;
-use fencedlock_core::api::{Extended, WriteBoundary};
+use fencedlock_core::api::WriteBoundary;
 use fencedlock_store::StoreError;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
@@ -18,17 +18,12 @@ pub(crate) async fn live_objects(
 ) -> Result<LiveObjects, StoreError> {
     let namespace = seen.namespace().unwrap_or_default();
     let read = async {
-        let boundary: Option<Extended<WriteBoundary>> = get(
+        let boundary: Option<WriteBoundary> = get(
             Api::namespaced(client.clone(), &namespace),
             &seen.name_any(),
         )
         .await?;
-        let lock_name = &boundary
-            .as_ref()
-            .map_or(seen, |live| &live.object)
-            .spec
-            .lock_ref
-            .name;
+        let lock_name = &boundary.as_ref().unwrap_or(seen).spec.lock_ref.name;
         let lock = get(Api::namespaced(client.clone(), &namespace), lock_name).await?;
         Ok::<_, kube::Error>(LiveObjects { boundary, lock })
     };

@@ -6,10 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_core::{
-    api::{Extended, WriteBoundary},
-    epoch::mint::TrustedFence,
-};
+use fencedlock_core::{api::WriteBoundary, epoch::mint::TrustedFence};
 use fencedlock_store::{Backend, Observation};
 
 use crate::{
@@ -48,7 +45,7 @@ fn max_read_age(shard: &Shard) -> Duration {
 }
 
 /// The name, object and backend of each boundary that has a backend.
-type ReadableBoundaries = Vec<(String, Arc<Extended<WriteBoundary>>, Arc<dyn Backend>)>;
+type ReadableBoundaries = Vec<(String, Arc<WriteBoundary>, Arc<dyn Backend>)>;
 
 /// Starts reading the fences of all boundaries that have a backend. The reads are independent of the Lease,
 /// which may change while a boundary is slow to respond. A result is valid until it expires or is used to

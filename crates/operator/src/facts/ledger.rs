@@ -3,7 +3,6 @@
 use fencedlock_core::api::{
     GuardMode, Ledger, WriteBoundary,
     conditions::{ConditionDraft, boundary as on_boundary, find, reason},
-    kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::ledger::{LedgerFacts, LedgerState, reconciled};
 

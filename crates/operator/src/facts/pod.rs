@@ -5,11 +5,7 @@ use std::collections::BTreeSet;
 use fencedlock_client::apiserver;
 use fencedlock_core::{
     api::{FencedLock, FencedLockStatus, Identity},
-    epoch::{
-        Holder, HolderExt,
-        grant::LeaseRead,
-        pod::{PodView, PodViewExt},
-    },
+    epoch::{Holder, grant::LeaseRead, pod::PodView},
 };
 use fencedlock_rules::owner::PodRead;
 use k8s_openapi::api::core::v1::Pod;

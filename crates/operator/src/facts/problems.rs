@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{
-    Extended, Problem, ProblemExt, WriteBoundary, conditions::reason, kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{Problem, WriteBoundary, conditions::reason};
 use fencedlock_rules::{
     SetupFault, evidence::LockState, problems, problems::predicted::StoreReading,
     shared_writer::SharedWriter,
@@ -126,10 +124,7 @@ fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Ve
         .and_then(|cached| {
             let boundary = cached.object.as_ref().ok()?;
             note_hidden_problems(boundary, &mut mistyped);
-            Some(problems::current(
-                boundary,
-                &cached.additions.status.problems,
-            ))
+            Some(problems::current(boundary))
         });
 
     let others = recorded
@@ -160,7 +155,7 @@ pub(super) fn of_boundaries(
 }
 
 /// The problems in the boundary's status, unless that status is for an earlier generation.
-fn recorded_problems(boundary: &Extended<WriteBoundary>) -> Vec<Problem> {
+fn recorded_problems(boundary: &WriteBoundary) -> Vec<Problem> {
     let generation = boundary
         .status
         .as_ref()
@@ -169,7 +164,7 @@ fn recorded_problems(boundary: &Extended<WriteBoundary>) -> Vec<Problem> {
         return Vec::new();
     }
 
-    problems::current(boundary, &boundary.additions.status.problems)
+    problems::current(boundary)
 }
 
 /// The operator's user name. It is requested from the API server until one request succeeds.

@@ -1,10 +1,7 @@
 //! Gathers the limits and coverage of a ServiceAccount boundary, which also depend on its lock.
 
 use fencedlock_catalog::systems::{external_effects, unknown_effects};
-use fencedlock_core::api::{
-    BoundaryType, Coverage, LimitName, WriteBoundary, WriteBoundaryStatus,
-    kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
-};
+use fencedlock_core::api::{BoundaryType, Coverage, LimitName, WriteBoundary, WriteBoundaryStatus};
 use fencedlock_rules::{
     evidence::BoundaryEvidence, finding::Finding, service_account,
     service_account::DELEGATED_EFFECTS,

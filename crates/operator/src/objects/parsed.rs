@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use fencedlock_core::api::{Extended, HasAdditions, WriteBoundary, named_lock};
+use fencedlock_core::api::{WriteBoundary, named_lock};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use serde::{
@@ -14,10 +14,8 @@ use serde_json::{Value, value::RawValue};
 
 /// An object from the API server, either parsed or malformed.
 #[derive(Clone, Debug)]
-pub(crate) struct ParsedObject<K: HasAdditions> {
+pub(crate) struct ParsedObject<K> {
     pub(crate) object: Result<K, Malformed>,
-    /// The fields that `K` lacks. Empty for a malformed object.
-    pub(crate) additions: K::Additions,
     /// The object's JSON.
     pub(crate) text: Box<str>,
 }
@@ -43,29 +41,25 @@ impl ParsedObject<WriteBoundary> {
     }
 }
 
-impl<K: HasAdditions + Serialize> ParsedObject<K> {
+impl<K: Serialize> ParsedObject<K> {
     /// Wraps an object that is already parsed.
-    pub(crate) fn from_object(extended: Extended<K>) -> serde_json::Result<Self> {
-        let text = serde_json::to_string(&extended)?.into();
+    pub(crate) fn from_object(object: K) -> serde_json::Result<Self> {
+        let text = serde_json::to_string(&object)?.into();
         Ok(Self {
-            object: Ok(extended.object),
-            additions: extended.additions,
+            object: Ok(object),
             text,
         })
     }
 }
 
-impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
+impl<K: DeserializeOwned> ParsedObject<K> {
     /// Parses an object's JSON.
     pub(crate) fn from_json(text: Box<str>) -> serde_json::Result<Self> {
         // Parse valid objects directly: a `Value` takes ten times the size of the JSON, and a list has
         // hundreds of objects.
-        if let (Ok(object), Ok(additions)) =
-            (serde_json::from_str(&text), serde_json::from_str(&text))
-        {
+        if let Ok(object) = serde_json::from_str(&text) {
             return Ok(Self {
                 object: Ok(object),
-                additions,
                 text,
             });
         }
@@ -73,13 +67,10 @@ impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
         let value: Value = serde_json::from_str(&text)?;
         // Take the error from the `Value`, so that it has no line and column, which would change with every
         // annotation.
-        let error = match Extended::<K>::deserialize(&value) {
-            Ok(Extended {
-                object, additions, ..
-            }) => {
+        let error = match K::deserialize(&value) {
+            Ok(object) => {
                 return Ok(Self {
                     object: Ok(object),
-                    additions,
                     text,
                 });
             }
@@ -93,20 +84,19 @@ impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
         };
         Ok(Self {
             object: Err(malformed),
-            additions: K::Additions::default(),
             text,
         })
     }
 }
 
-impl<'de, K: HasAdditions + DeserializeOwned> Deserialize<'de> for ParsedObject<K> {
+impl<'de, K: DeserializeOwned> Deserialize<'de> for ParsedObject<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = Box::<RawValue>::deserialize(deserializer)?;
         Self::from_json(text.into()).map_err(D::Error::custom)
     }
 }
 
-impl<K: HasAdditions + Resource> Resource for ParsedObject<K> {
+impl<K: Resource> Resource for ParsedObject<K> {
     type DynamicType = K::DynamicType;
     type Scope = K::Scope;
 

@@ -4,8 +4,8 @@
 use std::{fmt::Debug, time::Instant};
 
 use fencedlock_core::api::{
-    BoundaryAdditions, BoundaryType, BoundaryVerdict, DeletionPolicy, Fenced, FencedLock,
-    HasAdditions, LockAdditions, LockClass, OwnerGrant, Verdict, WriteBoundary,
+    BoundaryType, BoundaryVerdict, DeletionPolicy, Fenced, FencedLock, LockClass, OwnerGrant,
+    Verdict, WriteBoundary,
     conditions::{boundary as on_boundary, is_false},
 };
 use fencedlock_core::epoch::Holder;
@@ -14,11 +14,11 @@ use k8s_openapi::jiff::Timestamp;
 use super::{display::DisplayDigest, fingerprint::fingerprint, protection::Protection};
 
 /// An object that has a summary.
-pub(crate) trait Summarise: HasAdditions {
+pub(crate) trait Summarise: Sized {
     /// The fields that the cache keeps uncompressed.
     type Summary: Debug;
     /// Summarises an object. `object` is `None` for a malformed one.
-    fn summary(object: Option<&Self>, additions: &Self::Additions) -> Self::Summary;
+    fn summary(object: Option<&Self>) -> Self::Summary;
     /// Keeps what a summary remembers of the object's previous version.
     fn inherit(_summary: &mut Self::Summary, _previous: &Self::Summary) {}
 }
@@ -66,8 +66,9 @@ impl NameBit {
 impl Summarise for FencedLock {
     type Summary = LockSummary;
 
-    fn summary(lock: Option<&Self>, additions: &LockAdditions) -> LockSummary {
+    fn summary(lock: Option<&Self>) -> LockSummary {
         let status = lock.and_then(|lock| lock.status.as_ref());
+        let problems = status.map_or(&[][..], |status| &status.problems);
         let listed = lock.iter().flat_map(|lock| &lock.spec.write_boundaries);
 
         LockSummary {
@@ -77,12 +78,12 @@ impl Summarise for FencedLock {
             grant: status
                 .and_then(|status| status.owner.as_ref())
                 .map(|owner| owner.grant),
-            valid_until: additions.status.valid_until.as_ref().map(|time| time.0),
-            deletion_policy: additions.status.deletion_policy,
-            protection: Protection::new(lock, &additions.status.problems),
+            valid_until: status.and_then(|status| Some(status.valid_until.as_ref()?.0)),
+            deletion_policy: status.and_then(|status| status.deletion_policy),
+            protection: Protection::new(lock, problems),
             display: DisplayDigest::new(
-                &additions.status.problems,
-                additions.status.holder_name.as_deref(),
+                problems,
+                status.and_then(|status| status.holder_name.as_deref()),
             ),
             holder: status
                 .and_then(|status| status.grant.as_ref())
@@ -113,14 +114,14 @@ pub(crate) struct BoundarySummary {
 impl Summarise for WriteBoundary {
     type Summary = BoundarySummary;
 
-    fn summary(boundary: Option<&Self>, additions: &BoundaryAdditions) -> BoundarySummary {
+    fn summary(boundary: Option<&Self>) -> BoundarySummary {
         BoundarySummary {
             type_: boundary.map(|boundary| boundary.spec.type_),
             verdict: boundary.and_then(|boundary| boundary.status.as_ref()?.verdict),
             is_unreachable: boundary
                 .and_then(|boundary| boundary.status.as_ref())
                 .is_some_and(|status| is_false(&status.conditions, on_boundary::REACHABLE)),
-            deletion_policy: additions.spec.deletion_policy,
+            deletion_policy: boundary.and_then(|boundary| boundary.spec.deletion_policy),
             accepted_until: boundary
                 .and_then(|boundary| boundary.spec.risk_acceptance.as_ref())
                 .map(|risk| risk.expires.0),

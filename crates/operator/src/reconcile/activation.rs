@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{BoundaryVerdict, Extended, FencedLock, WriteBoundary, conditions::reason},
+    api::{BoundaryVerdict, FencedLock, WriteBoundary, conditions::reason},
     epoch::grant::GrantOutcome,
 };
 use fencedlock_store::{Handover, Owner};
@@ -112,7 +112,7 @@ fn is_abandoned(
 pub(crate) fn activate(
     shard: &Arc<Shard>,
     lock: &FencedLock,
-    boundary: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     owner: &Owner,
 ) -> Option<JobProgress<fencedlock_store::Activation>> {
     let key = key_of(boundary);

@@ -3,14 +3,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::{
-    api::{
-        BoundaryAdditions, BoundaryStatusAdditions, BoundaryVerdict, Extended, Problem, ProblemExt,
-        ReplicationStatus, WriteBoundary, WriteBoundaryStatus, conditions,
-        conditions::{ConditionDraft, Truth, boundary as on_boundary, reason},
-        kinds::WriteBoundarySpecExt,
-    },
-    with_fields,
+use fencedlock_core::api::{
+    BoundaryVerdict, Problem, ReplicationStatus, WriteBoundary, WriteBoundaryStatus,
+    conditions::{self, ConditionDraft, Truth, boundary as on_boundary, reason},
 };
 use fencedlock_rules::{
     counts_reset::CountsReset,
@@ -47,9 +42,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
     let cached = shard
         .is_leading()
         .then(|| shard.caches.boundaries.get(key))??;
-    let boundary = cached
-        .object
-        .map(|object| Extended::new(object, cached.additions));
+    let boundary = cached.object;
 
     let mut jobs = PlannedJobs::default();
     let attempt = async {
@@ -84,7 +77,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
 async fn update_status(
     shard: &Arc<Shard>,
     key: &ObjectKey,
-    boundary: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     jobs: &mut PlannedJobs,
 ) -> Result<RequeueAfter, Error> {
     // Wait for the initial list of locks, or every start-up would wrongly report the lock as missing. After
@@ -135,7 +128,7 @@ async fn update_status(
 async fn report(
     shard: &Shard,
     key: &ObjectKey,
-    boundary: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     observed: &BoundarySnapshot<'_>,
     plan: BoundaryPlan,
 ) -> Result<RequeueAfter, Error> {
@@ -147,7 +140,7 @@ async fn report(
             .may_record(boundary, &plan.decision.status, observed.now);
 
     if may_write {
-        write(shard, key, boundary, plan.decision, plan.additions).await?;
+        write(shard, key, boundary, plan.decision, plan.status).await?;
         if let Some(lock) = observed.lock.filter(|_| !plan.lock_events.is_empty()) {
             shard.writers.events.publish(lock, plan.lock_events);
         }
@@ -181,19 +174,16 @@ fn set_queue_priority(
 async fn write(
     shard: &Shard,
     key: &ObjectKey,
-    Extended {
-        object: boundary,
-        additions,
-        ..
-    }: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     decision: BoundaryDecision,
-    next: BoundaryStatusAdditions,
+    next: WriteBoundaryStatus,
 ) -> Result<(), Error> {
     if decision.needs_reactivation {
         // The lock's next reconcile repeats the activation.
         shard.jobs.activations.forget(key);
     }
 
+    let before = boundary.status.clone().unwrap_or_default();
     let display = DisplayDigest::new(&next.problems, next.mode);
     let written_display = shard
         .caches
@@ -201,30 +191,25 @@ async fn write(
         .derived(key, |derived| derived.written_display)
         .flatten();
     let has_new_display = display.needs_write(
-        DisplayDigest::new(&additions.status.problems, additions.status.mode),
+        DisplayDigest::new(&before.problems, before.mode),
         written_display,
     );
 
-    let has_new_additions = has_new_display
-        || CountsReset::of(boundary)
-            .is_some_and(|reset| reset.has_first_claim(&additions.status, &next))
+    let has_new_details = has_new_display
+        || CountsReset::of(boundary).is_some_and(|reset| reset.has_first_claim(&before, &next))
         || shard
             .caches
             .failovers
             .needs_write(key, next.replication.as_ref());
 
-    let recorded = if boundary.status.as_ref() == Some(&decision.status) && !has_new_additions {
+    let recorded = if boundary.status.as_ref() == Some(&decision.status) && !has_new_details {
         decision.status
     } else {
         let replication = next.replication.clone();
-        let additions = with_fields!(BoundaryAdditions {
-            status: next,
-            ..additions.clone()
-        });
         let written = shard
             .writers
             .statuses
-            .record_boundary(Extended::new(boundary.clone(), additions), decision.status)
+            .record_boundary(boundary.clone(), next)
             .await;
 
         // The write's watch event requeues the lock. If the write is rejected, as by an outdated CRD, the
@@ -257,16 +242,15 @@ async fn write(
 fn remember_write(
     shard: &Shard,
     key: &ObjectKey,
-    written: Extended<WriteBoundary>,
+    written: WriteBoundary,
     replication: Option<ReplicationStatus>,
     display: DisplayDigest,
 ) -> WriteBoundaryStatus {
     let recorded = written.status.clone().unwrap_or_default();
-    shard.caches.failovers.mark_written(
-        key,
-        replication,
-        written.additions.status.replication.clone(),
-    );
+    shard
+        .caches
+        .failovers
+        .mark_written(key, replication, recorded.replication.clone());
     shard.caches.boundaries.store_own_write(written);
     shard
         .caches

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 
 use super::boundary_jobs::PlannedJobs;
 use crate::{
@@ -25,7 +25,7 @@ use crate::{
 pub(super) fn take_results(
     shard: &Arc<Shard>,
     key: &ObjectKey,
-    boundary: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     declaration: &Declaration,
     jobs: &mut PlannedJobs,
 ) -> bool {

@@ -3,10 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::api::{
-    Extended, FencedLock, WriteBoundary,
-    kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
-};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_store::{
     Backend, Change, ChangeCallback, ExamineRequest, MovedBy, Owner, preview::Preview,
 };
@@ -42,15 +39,14 @@ impl PlannedJobs {
     pub(super) fn collect(
         shard: &Arc<Shard>,
         key: &ObjectKey,
-        extended: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Self {
-        let boundary = &extended.object;
-        let Some(backend) = shard.backends.backend(extended, lock) else {
+        let Some(backend) = shard.backends.backend(boundary, lock) else {
             return Self::default();
         };
 
-        let job = examination_job(shard, key, extended, lock, Arc::clone(&backend));
+        let job = examination_job(shard, key, boundary, lock, Arc::clone(&backend));
         let (probes, planned) = shard.jobs.proofs.collect(boundary, job, Timestamp::now());
         if let Some(probes) = probes {
             shard.metrics.examined(boundary.spec.type_, &probes);
@@ -89,9 +85,8 @@ impl PlannedJobs {
         self,
         shard: &Arc<Shard>,
         key: &ObjectKey,
-        extended: &Extended<WriteBoundary>,
+        boundary: &WriteBoundary,
     ) -> Option<Duration> {
-        let boundary = &extended.object;
         // Leadership may have ended, or the boundary been deleted, during the status write. Either drops the jobs' state.
         if !shard.is_leading() || !shard.caches.boundaries.contains(key) {
             return None;
@@ -131,7 +126,7 @@ impl PlannedJobs {
         if preview == Some(Duration::ZERO) {
             shard.jobs.previews.start(
                 boundary,
-                Preview::read(&*shard.backends, extended, None, timeout),
+                Preview::read(&*shard.backends, boundary, None, timeout),
                 queue,
             );
             preview = None;
@@ -185,11 +180,7 @@ fn watch_for_changes(
 fn examination_job(
     shard: &Arc<Shard>,
     key: &ObjectKey,
-    Extended {
-        object: boundary,
-        additions,
-        ..
-    }: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     lock: Option<&FencedLock>,
     backend: Arc<dyn Backend>,
 ) -> ExaminationJob {
@@ -226,7 +217,7 @@ fn examination_job(
         request,
         is_keyed,
         claims_poll: shard.backends.timers().claims_poll,
-        expect_claims_every: additions.spec.expect_claims_every,
+        expect_claims_every: boundary.spec.expect_claims_every,
         timeout: shard.settings.proof_timeout,
         gate: shard.jobs.cleanups.gate(key),
         is_current: specs_are_unchanged(shard, key, boundary, lock),

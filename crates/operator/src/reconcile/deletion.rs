@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use backon::{BackoffBuilder, ExponentialBuilder};
-use fencedlock_core::api::{Extended, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::WriteBoundary;
 use fencedlock_rules::installation::record::Missing;
 use fencedlock_store::Backend;
 use tokio::{
@@ -63,18 +63,14 @@ pub(crate) fn lock_deleted(shard: &Arc<Shard>, lock: &ObjectKey) {
     }
 }
 
-fn extended(parsed: ParsedObject<WriteBoundary>) -> Option<Extended<WriteBoundary>> {
-    Some(Extended::new(parsed.object.ok()?, parsed.additions))
-}
-
 /// Starts the background task that handles one guard after the deletion of its boundary or its lock.
 fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Missing) {
-    let Some(boundary) = extended(boundary) else {
+    let Ok(boundary) = boundary.object else {
         return;
     };
 
-    let id = EntryId::of(&boundary.object);
-    let spec = &boundary.object.spec;
+    let id = EntryId::of(&boundary);
+    let spec = &boundary.spec;
     // A recorded guard still enforces if a switch to mode Observe has not reached it.
     if !deletion::enforces(spec) && shard.writers.record.contains(&id) != Some(true) {
         return;
@@ -112,7 +108,7 @@ struct Deletion {
     shard: Arc<Shard>,
     id: EntryId,
     /// The boundary at the time of the deletion.
-    boundary: Extended<WriteBoundary>,
+    boundary: WriteBoundary,
     deleted: Missing,
     was_leading: bool,
     queue: Arc<Semaphore>,
@@ -129,10 +125,10 @@ impl Deletion {
                 .caches
                 .boundaries
                 .get(&self.id.boundary)
-                .and_then(extended);
+                .and_then(|parsed| parsed.object.ok());
 
-            let uid = self.boundary.object.metadata.uid.clone();
-            let Some(cached) = cached.filter(|cached| cached.object.metadata.uid == uid) else {
+            let uid = self.boundary.metadata.uid.clone();
+            let Some(cached) = cached.filter(|cached| cached.metadata.uid == uid) else {
                 return;
             };
             self.boundary = cached;
@@ -222,13 +218,13 @@ impl Deletion {
 
     /// Reads the boundary and its lock without the cache, and decides what to do about the guard.
     async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), String> {
-        let read = Box::pin(live_objects(&self.shard.client, &self.boundary.object));
+        let read = Box::pin(live_objects(&self.shard.client, &self.boundary));
         let live = with_timeout(self.shard.settings.reconcile_timeout, read)
             .await
             .map_err(|error| error.cause)?;
 
         Ok((
-            deletion::next_step(self.deleted, &self.boundary.object, &live),
+            deletion::next_step(self.deleted, &self.boundary, &live),
             live,
         ))
     }
@@ -253,12 +249,12 @@ impl Deletion {
 
         // A boundary that has outlived its lock may have been edited since.
         let edited = live
-            .filter(|live| live.object.metadata.uid == self.boundary.object.metadata.uid)
+            .filter(|live| live.metadata.uid == self.boundary.metadata.uid)
             .and_then(|live| shard.backends.opener(&live));
 
         shard.forget_evidence(key);
         let backend = edited.as_deref().unwrap_or(opener);
-        let spec = &self.boundary.object.spec;
+        let spec = &self.boundary.spec;
 
         // Opening also succeeds for a guard of another boundary of this name, which stays closed.
         let may_stay_closed =
@@ -304,7 +300,7 @@ impl Deletion {
             self.shard
                 .writers
                 .events
-                .publish(&self.boundary.object, vec![event]);
+                .publish(&self.boundary, vec![event]);
         }
     }
 

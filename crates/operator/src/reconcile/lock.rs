@@ -8,7 +8,7 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        Extended, Fenced, FencedLock, FencedLockStatus, Problem, ProblemExt, Verdict,
+        Fenced, FencedLock, FencedLockStatus, Problem, Verdict,
         conditions::{find, lock as on_lock, reason},
     },
     epoch::{
@@ -284,27 +284,30 @@ async fn store(
     observed: &LockSnapshot,
     decision: &LockDecision,
 ) -> Result<Stored, Error> {
-    let additions = &decision.additions;
+    let next = &decision.status;
     let before = observed.lock.status.clone().unwrap_or_default();
     // `validUntil` alone causes a write only if it is later, so that replicas do not overwrite each other.
-    let valid_until = additions.status.valid_until.as_ref().map(|time| time.0);
+    let valid_until = next.valid_until.as_ref().map(|time| time.0);
 
-    let display = DisplayDigest::new(
-        &additions.status.problems,
-        additions.status.holder_name.as_deref(),
-    );
+    let display = DisplayDigest::new(&next.problems, next.holder_name.as_deref());
     let written_display = shard
         .caches
         .locks
         .derived(key, |derived| derived.written_display)
         .flatten();
-    let has_new_additions = shard.caches.locks.matches(key, |cached| {
+    let has_new_details = shard.caches.locks.matches(key, |cached| {
         cached.valid_until < valid_until
-            || cached.deletion_policy != additions.status.deletion_policy
+            || cached.deletion_policy != next.deletion_policy
             || display.needs_write(cached.display, written_display)
     });
 
-    if before == decision.status && !has_new_additions {
+    let with_recorded_details = FencedLockStatus {
+        valid_until: before.valid_until.clone(),
+        problems: before.problems.clone(),
+        holder_name: before.holder_name.clone(),
+        ..next.clone()
+    };
+    if before == with_recorded_details && !has_new_details {
         return Ok(Stored {
             lock: Arc::clone(&observed.lock),
             deferred_for: None,
@@ -371,16 +374,10 @@ async fn record_status(
     let written = shard
         .writers
         .statuses
-        .record_lock(
-            Extended::new(
-                FencedLock::clone(&observed.lock),
-                decision.additions.clone(),
-            ),
-            decision.status.clone(),
-        )
+        .record_lock(FencedLock::clone(&observed.lock), decision.status.clone())
         .await?;
 
-    let recorded = Arc::new(written.object.clone());
+    let recorded = Arc::new(written.clone());
     shard.caches.locks.store_own_write(written);
     shard
         .caches

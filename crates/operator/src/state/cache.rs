@@ -6,7 +6,7 @@ use std::{
     fmt::Debug,
 };
 
-use fencedlock_core::{api::Extended, epoch::Epoch};
+use fencedlock_core::epoch::Epoch;
 use fencedlock_rules::schema::FieldError;
 use kube::{Resource, ResourceExt};
 use parking_lot::Mutex;
@@ -42,7 +42,6 @@ struct Entry<S> {
     /// The resourceVersion, if it is numeric. Otherwise the last object received is treated as the newest.
     version: Option<u64>,
     derived: DerivedData,
-    is_malformed: bool,
     /// Whether the current relist has returned this object.
     listed: bool,
 }
@@ -68,12 +67,11 @@ impl<S> Entry<S> {
     where
         K: Summarise<Summary = S> + Resource<DynamicType = ()>,
     {
-        let mut summary = K::summary(object.object.as_ref().ok(), &object.additions);
+        let mut summary = K::summary(object.object.as_ref().ok());
         K::inherit(&mut summary, &self.summary);
         self.summary = summary;
         self.text = compressor.compress(&object.text);
         self.version = version(object);
-        self.is_malformed = object.object.is_err();
     }
 }
 
@@ -216,7 +214,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
             }
             hash_map::Entry::Vacant(new) => {
                 let key = new.key().clone();
-                let summary = K::summary(object.object.as_ref().ok(), &object.additions);
+                let summary = K::summary(object.object.as_ref().ok());
                 let text = compressor.compress(&object.text);
 
                 new.insert(Box::new(Entry {
@@ -224,7 +222,6 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
                     text,
                     version: version(object),
                     derived: DerivedData::default(),
-                    is_malformed: object.object.is_err(),
                     listed: true,
                 }));
                 key
@@ -234,7 +231,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
 
     /// Stores an object that this process wrote, so that the next reconcile does not use an older version
     /// whose watch event arrives first.
-    pub(crate) fn store_own_write(&self, object: Extended<K>)
+    pub(crate) fn store_own_write(&self, object: K)
     where
         K: Serialize,
     {
@@ -265,25 +262,9 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
         ParsedObject::from_json(String::from_utf8(text).ok()?.into()).ok()
     }
 
-    /// Like [`Self::get`], without parsing the additions.
+    /// Like [`Self::get`], without the JSON.
     pub(crate) fn object(&self, key: &ObjectKey) -> Option<Result<K, Malformed>> {
-        self.parse_well_formed(key)
-            .map(Ok)
-            .or_else(|| Some(self.get(key)?.object))
-    }
-
-    /// Parses the object without its additions. `None` if any field is malformed, even one of the additions.
-    fn parse_well_formed(&self, key: &ObjectKey) -> Option<K> {
-        let text = self
-            .inner
-            .lock()
-            .objects
-            .get(key)
-            .filter(|entry| !entry.is_malformed)?
-            .text
-            .decompress()
-            .ok()?;
-        serde_json::from_str(str::from_utf8(&text).ok()?).ok()
+        Some(self.get(key)?.object)
     }
 }
 
@@ -310,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_malformed_field_affects_both_the_object_and_its_additions() {
+    fn one_malformed_field_makes_the_object_malformed() {
         let cache = Cache::default();
         for (status, is_valid) in [
             (json!({"holderName": "x", "validUntil": "soon"}), false),
@@ -319,17 +300,6 @@ mod tests {
         ] {
             let key = cache.put(&lock("a", &json!({"status": status})), false);
             assert_eq!(cache.object(&key).unwrap().is_ok(), is_valid, "{status}");
-            assert_eq!(
-                cache
-                    .get(&key)
-                    .unwrap()
-                    .additions
-                    .status
-                    .holder_name
-                    .is_some(),
-                is_valid,
-                "{status}"
-            );
         }
     }
 

@@ -3,9 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::api::{
-    Coverage, CoverageExt, LimitName, ProofSchedule, WriteBoundary, conditions::reason,
-};
+use fencedlock_core::api::{Coverage, LimitName, ProofSchedule, WriteBoundary, conditions::reason};
 use fencedlock_rules::{
     coverage,
     coverage::{Gaps, Permissions, Writable},
@@ -462,10 +460,7 @@ fn recorded_result(boundary: &WriteBoundary, has_failed: bool) -> Option<bool> {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::{
-        api::{NameList, NameListExt},
-        with_fields,
-    };
+    use fencedlock_core::api::NameList;
     use fencedlock_rules::coverage::Target;
 
     use super::*;
@@ -474,11 +469,11 @@ mod tests {
     fn only_the_progress_of_a_long_wait_for_proofs_is_reported_late() {
         let coverage = |(uncovered, awaiting)| {
             let list = |count: usize| NameList::new((0..count).map(|number| format!("t{number}")));
-            Some(with_fields!(Coverage {
+            Some(Coverage {
                 uncovered: list(uncovered),
                 awaiting_proof: list(awaiting),
                 ..Coverage::default()
-            }))
+            })
         };
         for (next, after, is_reported) in [
             ((50, 50), Duration::ZERO, false),

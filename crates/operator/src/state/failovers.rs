@@ -7,10 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_core::{
-    api::{Extended, ReplicationStatus, WriteBoundary, kinds::BoundaryTypeExt},
-    with_fields,
-};
+use fencedlock_core::api::{ReplicationStatus, WriteBoundary};
 use fencedlock_store::{
     Replication,
     replication::{Continuity, Reading},
@@ -65,11 +62,9 @@ impl Memory {
             .filter(failover::has_evidence);
         let known = evidence.map_or_else(
             || failover::inherit(boundary),
-            |known| {
-                with_fields!(ReplicationStatus {
-                    forget_request: failover::forget_request(boundary),
-                    ..known
-                })
+            |known| ReplicationStatus {
+                forget_request: failover::forget_request(boundary),
+                ..known
             },
         );
 
@@ -135,9 +130,9 @@ impl Memory {
 
 impl Failovers {
     /// Follows a boundary's status and its lock. Later readings of its store count.
-    pub(crate) fn follow(&self, boundary: &Extended<WriteBoundary>, lock: LockFacts) {
+    pub(crate) fn follow(&self, boundary: &WriteBoundary, lock: LockFacts) {
         let mut all = self.0.lock();
-        let key = key_of(&boundary.object);
+        let key = key_of(boundary);
         let previous = all.remove(&key);
         if !boundary.spec.type_.kind().has_standbys {
             return;
@@ -151,7 +146,10 @@ impl Failovers {
         memory.lock = lock;
         memory.deleted_at = None;
 
-        let recorded = boundary.additions.status.replication.as_ref();
+        let recorded = boundary
+            .status
+            .as_ref()
+            .and_then(|status| status.replication.as_ref());
         if recorded != memory.recorded.as_ref() {
             memory.adopt(recorded);
         }
@@ -287,37 +285,30 @@ mod tests {
     struct Replica(Failovers);
 
     impl Replica {
-        fn read(&self, object: &Extended<WriteBoundary>, text: &str) -> &Self {
+        fn read(&self, object: &WriteBoundary, text: &str) -> &Self {
             self.0.follow(object, LOCK);
-            self.0.update(&key_of(&object.object), |_| {
-                vec![(Instant::now(), reading(text))]
-            });
+            self.0
+                .update(&key_of(object), |_| vec![(Instant::now(), reading(text))]);
             self
         }
 
         /// Writes the status if necessary. Returns whether it did, and what is known.
-        fn reconcile(
-            &self,
-            object: &mut Extended<WriteBoundary>,
-            is_pruned: bool,
-        ) -> (bool, String) {
-            let key = key_of(&object.object);
+        fn reconcile(&self, object: &mut WriteBoundary, is_pruned: bool) -> (bool, String) {
+            let key = key_of(object);
             self.0.follow(object, LOCK);
             let next = self.0.get(&key);
             let writes = self.0.needs_write(&key, next.as_ref());
             if writes {
-                object.additions.status.replication = next.clone().filter(|_| !is_pruned);
-                self.0.mark_written(
-                    &key,
-                    next.clone(),
-                    object.additions.status.replication.clone(),
-                );
+                let status = object.status.get_or_insert_default();
+                status.replication = next.clone().filter(|_| !is_pruned);
+                self.0
+                    .mark_written(&key, next.clone(), status.replication.clone());
             }
             (writes, summary(&next.unwrap()))
         }
     }
 
-    fn object() -> Extended<WriteBoundary> {
+    fn object() -> WriteBoundary {
         boundary(None, &Value::Null).into()
     }
 
@@ -388,7 +379,7 @@ mod tests {
         second.0.follow(&object, LOCK);
         let late_reading =
             |after| Vec::from_iter((early > after).then(|| (early, reading("p sync a"))));
-        second.0.update(&key_of(&object.object), late_reading);
+        second.0.update(&key_of(&object), late_reading);
         assert_eq!(second.reconcile(&mut object, false), (false, String::new()));
     }
 
@@ -396,7 +387,7 @@ mod tests {
     fn two_replicas_that_see_one_loss_void_the_claims_once() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
         let floor = |replica: &Replica| {
-            let known = replica.0.get(&key_of(&self::object().object)).unwrap();
+            let known = replica.0.get(&key_of(&self::object())).unwrap();
             known.recovery.unwrap().continues_above
         };
         second.read(&object, "p sync");
@@ -424,8 +415,8 @@ mod tests {
             (false, "a:Missing".into())
         );
 
-        replica.0.deleted(&key_of(&object.object));
-        object.object.metadata.uid = Some("another".into());
+        replica.0.deleted(&key_of(&object));
+        object.metadata.uid = Some("another".into());
         assert_eq!(
             replica.reconcile(&mut object, false),
             (true, "a:Missing".into())

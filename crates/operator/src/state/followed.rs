@@ -10,7 +10,7 @@ use std::{
 
 use fencedlock_core::epoch::{
     pod::PodView,
-    term::{LeaseView, LeaseViewExt, precedes},
+    term::{LeaseView, precedes},
 };
 use k8s_openapi::jiff::Timestamp;
 use litemap::LiteMap;

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::WriteBoundary;
 use fencedlock_rules::SetupFault;
 use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::sleep};

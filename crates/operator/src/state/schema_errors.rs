@@ -1,11 +1,11 @@
 //! Caches schema validation results per spec, because validation costs more than all other computation in a
 //! reconcile.
 
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary, merge_additions};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::{schema, schema::FieldError, transactions};
 use kube::Resource;
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::cache::Cache;
 use crate::objects::{
@@ -16,34 +16,26 @@ use crate::objects::{
 
 /// Returns all schema violations in a lock's spec.
 pub(crate) fn of_lock(cache: &Cache<FencedLock>, lock: &FencedLock) -> Vec<FieldError> {
-    errors(cache, &key_of(lock), &lock.spec, &Map::new())
+    errors(cache, &key_of(lock), &lock.spec)
 }
 
 /// Returns all schema violations in a boundary's spec, and the fields that its lock does not allow.
 pub(crate) fn of_boundary(
     cache: &Cache<WriteBoundary>,
-    boundary: &Extended<WriteBoundary>,
+    boundary: &WriteBoundary,
     lock: Option<&FencedLock>,
 ) -> Vec<FieldError> {
-    let additions = &boundary.additions.spec;
-    let mut errors = errors(cache, &key_of(&boundary.object), &boundary.spec, additions);
-    errors.extend(
-        lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)),
-    );
+    let mut errors = errors(cache, &key_of(boundary), &boundary.spec);
+    errors.extend(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec)));
     errors
 }
 
-/// Validates a spec together with its additions, unless the cache has the result for the same content.
-fn errors<K>(
-    cache: &Cache<K>,
-    key: &ObjectKey,
-    spec: &impl Serialize,
-    additions: &impl Serialize,
-) -> Vec<FieldError>
+/// Validates a spec, unless the cache has the result for the same content.
+fn errors<K>(cache: &Cache<K>, key: &ObjectKey, spec: &impl Serialize) -> Vec<FieldError>
 where
     K: Summarise + Resource<DynamicType = ()>,
 {
-    let Ok(text) = serde_json::to_string(&(spec, additions)) else {
+    let Ok(text) = serde_json::to_string(spec) else {
         return Vec::new();
     };
 
@@ -56,8 +48,8 @@ where
         return errors;
     }
 
-    let (mut value, additions): (Value, Value) = serde_json::from_str(&text).unwrap_or_default();
-    merge_additions(&mut value, additions);
+    let value: Value = serde_json::from_str(&text).unwrap_or_default();
+
     let errors = schema::check_spec(&K::kind(&()), value);
 
     cache.derived(key, |notes| {
@@ -96,18 +88,24 @@ mod tests {
     }
 
     #[test]
-    fn a_boundary_is_validated_with_its_additional_fields() {
+    fn a_boundary_is_validated_with_all_its_fields() {
         let connection = json!({"secretKeyRef": {"name": "db", "key": "url"}});
         let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres",
             "postgres": {"connection": connection, "transactions": {}}});
-        let boundary: Extended<WriteBoundary> = serde_json::from_value(
+        let boundary: WriteBoundary = serde_json::from_value(
             json!({"metadata": {"namespace": "n", "name": "b"}, "spec": spec}),
         )
         .unwrap();
-        let check =
-            |boundary: &Extended<WriteBoundary>| of_boundary(&Cache::default(), boundary, None);
+        let check = |boundary: &WriteBoundary| of_boundary(&Cache::default(), boundary, None);
         assert_eq!(check(&boundary), []);
-        // An earlier operator does not know the field either.
-        assert_eq!(check(&boundary.object.into())[0].path, "spec.postgres");
+
+        let mut without_transactions = boundary.clone();
+        without_transactions
+            .spec
+            .postgres
+            .as_mut()
+            .unwrap()
+            .transactions = None;
+        assert_eq!(check(&without_transactions)[0].path, "spec.postgres");
     }
 }

@@ -1,9 +1,7 @@
 //! All status writes. Each is a PUT of the status subresource with a resourceVersion, because a forced
 //! server-side apply would let a stale writer win.
 
-use fencedlock_core::api::{
-    Extended, FencedLock, FencedLockStatus, WriteBoundary, WriteBoundaryStatus,
-};
+use fencedlock_core::api::{FencedLock, FencedLockStatus, WriteBoundary, WriteBoundaryStatus};
 use fencedlock_store::weak_map::WeakMap;
 use kube::{
     Api, Client, Resource, ResourceExt,
@@ -90,29 +88,29 @@ impl StatusWriter {
         replace_status(&api, &request, &object).await
     }
 
-    /// Replaces the status of this version of a lock, including its additions. Returns the updated lock.
+    /// Replaces the status of this version of a lock. Returns the updated lock.
     ///
     /// # Errors
     /// [`Error::Conflict`] if the lock was changed or deleted since it was read.
     pub(crate) fn record_lock(
         &self,
-        mut lock: Extended<FencedLock>,
+        mut lock: FencedLock,
         status: FencedLockStatus,
-    ) -> impl Future<Output = Result<Extended<FencedLock>, Error>> {
-        lock.object.status = Some(status);
+    ) -> impl Future<Output = Result<FencedLock, Error>> {
+        lock.status = Some(status);
         self.put("fencedlocks.fencedlock.dev/status", lock)
     }
 
-    /// Replaces the status of this version of a boundary, including its additions. Returns the updated boundary.
+    /// Replaces the status of this version of a boundary. Returns the updated boundary.
     ///
     /// # Errors
     /// [`Error::Conflict`] if the boundary was changed or deleted since it was read.
     pub(crate) fn record_boundary(
         &self,
-        mut boundary: Extended<WriteBoundary>,
+        mut boundary: WriteBoundary,
         status: WriteBoundaryStatus,
-    ) -> impl Future<Output = Result<Extended<WriteBoundary>, Error>> {
-        boundary.object.status = Some(status);
+    ) -> impl Future<Output = Result<WriteBoundary, Error>> {
+        boundary.status = Some(status);
         self.put("writeboundaries.fencedlock.dev/status", boundary)
     }
 }

@@ -1,9 +1,7 @@
 //! Checks that the roles in a spec exist, and that the probes can write its tables as them.
 
 use fencedlock_core::{
-    api::{
-        Fix, FixExt, PostgresBoundary, PostgresBoundaryExt, Problem, ProblemExt, conditions::reason,
-    },
+    api::{Fix, PostgresBoundary, Problem, conditions::reason},
     util::sql::render,
 };
 use fencedlock_rules::SetupFault;

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::{
-    api::{
-        Fix, FixExt, PostgresBoundary, Problem, ProblemExt, REASON_TO_WRITE, conditions::reason,
-    },
+    api::{Fix, PostgresBoundary, Problem, REASON_TO_WRITE, conditions::reason},
     util::text::{and_more, examples, plural},
 };
 use fencedlock_rules::finding::Finding;

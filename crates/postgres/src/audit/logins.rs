@@ -4,7 +4,7 @@ use fencedlock_core::{
     api::{GuardMode, PostgresBoundary},
     util::sql::render,
 };
-use fencedlock_store::{RefusedLogins, RefusedLoginsExt, StoreError};
+use fencedlock_store::{RefusedLogins, StoreError};
 use tokio_postgres::types::Oid;
 
 use super::{catalogue::ADMINISTRATORS, sharing::oids};

@@ -1,10 +1,7 @@
 //! Finds a publication that includes the guard's tables. A subscriber stops at the first change of a table that it
 //! lacks, and the publisher then keeps its WAL. The tables cannot be UNLOGGED instead, because a fence must be durable.
 
-use fencedlock_core::{
-    api::{BoundarySpecAdditions, GuardMode},
-    util::sql::render,
-};
+use fencedlock_core::{api::GuardMode, util::sql::render};
 use fencedlock_store::{StoreError, side_effect::SideEffect};
 use postgres_protocol::escape::escape_literal;
 
@@ -29,7 +26,7 @@ impl Publication {
     pub(crate) async fn find(
         session: &Session,
         template: &GuardTemplate,
-        additions: &BoundarySpecAdditions,
+        accepted_effects: &[String],
     ) -> Result<Option<Self>, StoreError> {
         let sql = query(
             "$1::text[]",
@@ -41,7 +38,7 @@ impl Publication {
             effect: side_effect(row.get("publication")),
             adds_tables: row.get("adds_tables"),
         });
-        Ok(found.filter(|found| !found.effect.is_accepted(additions)))
+        Ok(found.filter(|found| !found.effect.is_accepted(accepted_effects)))
     }
 
     /// Why the template must not be installed. A change that creates no table is harmless.
@@ -59,11 +56,11 @@ impl Publication {
 /// accepts the side effect.
 pub(crate) fn script_check(
     template: &GuardTemplate,
-    additions: &BoundarySpecAdditions,
+    accepted_effects: &[String],
 ) -> Option<String> {
     const PUBLICATION: &str = "{publication}";
     let effect = side_effect(PUBLICATION);
-    if effect.is_accepted(additions) {
+    if effect.is_accepted(accepted_effects) {
         return None;
     }
 

@@ -1,7 +1,7 @@
 //! Finds out which declared roles can write without a claim, through `sharedWith`, as a table's owner, or because no
 //! table is listed. Such a role is a limit that can be accepted, not a bypass: many applications have only one role.
 
-use fencedlock_core::api::{LimitName, PostgresBoundary, PostgresBoundaryExt};
+use fencedlock_core::api::{LimitName, PostgresBoundary};
 use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
     StoreError, sql_rules,

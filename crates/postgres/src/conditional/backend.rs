@@ -3,8 +3,8 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundarySpecAdditions, ConditionalUpdate, Contract, GuardMode, PostgresBoundary, Problem,
-    ProblemExt, WritesPerEpoch, conditions::reason,
+    ConditionalUpdate, Contract, GuardMode, PostgresBoundary, Problem, WritesPerEpoch,
+    conditions::reason,
 };
 use fencedlock_rules::{
     SetupFault,
@@ -51,7 +51,6 @@ pub struct Conditional {
     spec: PostgresBoundary,
     declared: ConditionalUpdate,
     writes: WritesPerEpoch,
-    exempt_members_of: Vec<String>,
     timers: Timers,
 }
 
@@ -78,16 +77,8 @@ impl Conditional {
             spec,
             declared,
             writes,
-            exempt_members_of: Vec::new(),
             timers: Timers::default(),
         }
-    }
-
-    /// Sets the fields of the boundary's spec that [`PostgresBoundary`] lacks.
-    #[must_use]
-    pub fn with_additions(mut self, additions: BoundarySpecAdditions) -> Self {
-        self.exempt_members_of = additions.postgres.exempt_members_of;
-        self
     }
 
     /// Uses the connections and the poller that all boundaries with the same connection settings share.
@@ -119,7 +110,7 @@ impl Conditional {
         let auditor = Box::new(StatementAuditor {
             declared: self.declared.clone(),
             writes: self.writes,
-            exempt_members_of: self.exempt_members_of.clone(),
+            exempt_members_of: self.spec.exempt_members_of.clone(),
         });
         PolledBoundary {
             template,
@@ -236,7 +227,7 @@ impl Conditional {
             &polled,
             &installed,
             update,
-            &self.exempt_members_of,
+            &self.spec.exempt_members_of,
         )
         .await?;
 
@@ -395,7 +386,7 @@ impl Conditional {
             polled,
             installed,
             (statement, &self.declared),
-            &self.exempt_members_of,
+            &self.spec.exempt_members_of,
         )
         .await?;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fencedlock_core::{
-    api::{Fix, FixExt, GuardMode, Problem, ProblemExt, conditions::reason},
+    api::{Fix, GuardMode, Problem, conditions::reason},
     util::sql::render,
 };
 use fencedlock_rules::SetupFault;

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use fencedlock_core::{api::KeyFences, with_fields};
+use fencedlock_core::api::KeyFences;
 use fencedlock_store::{StoreError, write_access::IndirectWrite};
 
 use super::{
@@ -64,10 +64,10 @@ pub(crate) async fn summary(
         )
         .await?
         .get(0);
-    Ok(with_fields!(KeyFences {
+    Ok(KeyFences {
         estimated_count: u64::try_from(count).unwrap_or_default(),
         applied_floor: u64::try_from(record.epoch).unwrap_or_default(),
-    }))
+    })
 }
 
 /// Reports an epoch sequence under which a stale ticket can pass.

@@ -1,9 +1,6 @@
 //! The tables and roles of a declaration, as the guard's SQL needs them. Pure.
 
-use fencedlock_core::{
-    api::{PostgresAdditions, PostgresBoundary, PostgresBoundaryExt},
-    util::digest::hash,
-};
+use fencedlock_core::{api::PostgresBoundary, util::digest::hash};
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use sha2::Digest;
 
@@ -69,10 +66,10 @@ impl Layout {
         let has_tables = spec.declared().has_tables();
         Self {
             tables: exclusive.chain(shared).collect(),
-            checks: if has_tables {
-                Checks::Triggers
-            } else {
-                Checks::Transactions
+            checks: match (has_tables, &spec.transactions) {
+                (true, None) => Checks::Triggers,
+                (true, Some(_)) => Checks::Both,
+                (false, _) => Checks::Transactions,
             },
             is_shared: is_shared || !has_tables,
             writers: spec.writer_roles.clone(),
@@ -82,14 +79,6 @@ impl Layout {
                 Vec::new()
             },
         }
-    }
-
-    /// Adds the fields that [`PostgresBoundary`] lacks.
-    pub(crate) fn with_additions(mut self, additions: &PostgresAdditions) -> Self {
-        if self.checks == Checks::Triggers && additions.transactions.is_some() {
-            self.checks = Checks::Both;
-        }
-        self
     }
 
     /// Whether no trigger checks the workers.

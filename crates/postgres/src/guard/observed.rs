@@ -3,7 +3,6 @@
 use fencedlock_core::{
     api::{GuardMode, ObservedWriter},
     util::text::shorten,
-    with_fields,
 };
 use fencedlock_store::{StoreError, proof::examination::RefusalDetail};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
@@ -29,7 +28,7 @@ pub(crate) async fn writers(
 
 /// Converts a row of `observed_writers.sql`.
 fn observed_writer(row: &Row) -> ObservedWriter {
-    with_fields!(ObservedWriter {
+    ObservedWriter {
         role: row.get("role"),
         target: row
             .get::<_, Option<&str>>("target")
@@ -39,7 +38,7 @@ fn observed_writer(row: &Row) -> ObservedWriter {
             .get::<_, Option<i64>>("second")
             .and_then(|second| Timestamp::from_second(second).ok())
             .map(Time),
-    })
+    }
 }
 
 /// Describes the last writer that was refused, or would have been. Mode Observe also records the application

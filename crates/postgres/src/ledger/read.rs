@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use fencedlock_client::ledger::{LedgerLocation, LedgerLocationExt, client::Effect};
-use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_client::ledger::{LedgerLocation, client::Effect};
+use fencedlock_core::api::WriteBoundary;
 use fencedlock_rules::ledger::{Counts, unknown_after};
 use fencedlock_store::{
     ConnectionSource, Connector, StoreError,

@@ -193,7 +193,7 @@ impl Postgres {
             return Ok(());
         }
 
-        let publication = Publication::find(session, &template, &self.additions).await?;
+        let publication = Publication::find(session, &template, &self.accepted_effects).await?;
         if let Some(refusal) = publication.as_ref().and_then(Publication::refusal) {
             return Err(StoreError::refused(refusal));
         }

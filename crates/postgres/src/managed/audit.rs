@@ -2,7 +2,7 @@
 
 use fencedlock_core::api::{GuardMode, PostgresBoundary};
 use fencedlock_rules::finding::Finding;
-use fencedlock_store::{RefusedLogins, RefusedLoginsExt, StoreError};
+use fencedlock_store::{RefusedLogins, StoreError};
 use futures::{FutureExt, future::BoxFuture};
 
 use crate::{

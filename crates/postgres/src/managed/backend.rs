@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, Problem},
+    api::{GuardMode, PostgresBoundary, Problem},
     epoch::EpochFloor,
 };
 use fencedlock_store::{
@@ -33,7 +33,8 @@ pub struct Postgres {
     pub(super) database: Arc<Database>,
     pub(super) names: ObjectNames,
     pub(super) spec: PostgresBoundary,
-    pub(super) additions: BoundarySpecAdditions,
+    /// `spec.acceptSideEffects`.
+    pub(super) accepted_effects: Vec<String>,
     pub(super) mode: GuardMode,
     pub(super) declaration: guard::Declaration,
     pub(super) blocked: BlockedActivations,
@@ -70,7 +71,7 @@ impl Postgres {
             database: Database::new(access.into(), id.namespace, &Schedulers::default()),
             names,
             spec,
-            additions: BoundarySpecAdditions::default(),
+            accepted_effects: Vec::new(),
             mode,
             declaration,
             blocked,
@@ -88,10 +89,10 @@ impl Postgres {
         self
     }
 
-    /// Sets the fields of the boundary's spec that [`PostgresBoundary`] lacks.
+    /// Sets `spec.acceptSideEffects`.
     #[must_use]
-    pub fn with_additions(mut self, additions: BoundarySpecAdditions) -> Self {
-        self.additions = additions;
+    pub fn accepting(mut self, effects: Vec<String>) -> Self {
+        self.accepted_effects = effects;
         self
     }
 
@@ -136,14 +137,14 @@ impl Postgres {
             spec: self.spec.clone(),
             managed: Some(self.declaration.clone()),
             auditor: Box::new(GuardAuditor {
-                exempt_members_of: self.additions.postgres.exempt_members_of.clone(),
+                exempt_members_of: self.spec.exempt_members_of.clone(),
             }),
             timers: self.timers,
         }
     }
 
     fn layout(&self) -> Layout {
-        Layout::new(&self.spec).with_additions(&self.additions.postgres)
+        Layout::new(&self.spec)
     }
 
     pub(super) fn patience(&self) -> Duration {
@@ -265,10 +266,7 @@ pub fn script(
     operator: &str,
 ) -> String {
     let template = script_template(id, spec, mode, operator, Epochs::Operator);
-    installation(
-        &template,
-        publications::script_check(&template, &BoundarySpecAdditions::default()),
-    )
+    installation(&template, publications::script_check(&template, &[]))
 }
 
 /// The template for a script that an administrator applies.

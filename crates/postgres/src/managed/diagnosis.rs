@@ -1,14 +1,13 @@
 //! Lists everything that a database lacks for its guard. A proof stops at the first such error.
 
-use fencedlock_core::api::{PostgresBoundaryExt, Problem, ProblemExt, conditions::reason};
+use fencedlock_core::api::{Problem, conditions::reason};
 use fencedlock_rules::{
     finding::{Finding, Findings, Reason},
     spec_changes, typos,
     typos::KnownNames,
 };
 use fencedlock_store::{
-    MovedBy, RefusedLoginsExt, StoreError, replication::ReplicationLog, scheduler::Work,
-    side_effect::SideEffect,
+    MovedBy, StoreError, replication::ReplicationLog, scheduler::Work, side_effect::SideEffect,
 };
 use tokio::time::Instant;
 
@@ -87,7 +86,7 @@ impl Postgres {
                 .collect();
             problems.extend(guard_plans::privilege_problems(session, &tables).await?);
 
-            let publication = Publication::find(session, &template, &self.additions).await?;
+            let publication = Publication::find(session, &template, &self.accepted_effects).await?;
             findings.extend(
                 publication
                     .as_ref()
@@ -109,7 +108,7 @@ impl Postgres {
     ) -> Result<Findings, StoreError> {
         let spec = &self.spec;
         let facts = self.database.facts(session, since).await?;
-        let declared = (spec, self.additions.postgres.exempt_members_of.as_slice());
+        let declared = (spec, self.spec.exempt_members_of.as_slice());
         let audit =
             GuardAudit::read_for_any_roles(session, &facts, template, declared, installed).await?;
         let mut findings: Findings = audit.results(spec).collect();

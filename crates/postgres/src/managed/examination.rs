@@ -10,9 +10,8 @@ use fencedlock_core::{
 use fencedlock_rules::{SetupFault, finding::Reason};
 use fencedlock_store::{
     Activation, Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
-    proof::{Outcome, Probe, ProbeResults, ProbeResultsExt},
-    sql_rules,
-    sql_rules::PROFILE,
+    proof::{Outcome, Probe, ProbeResults},
+    sql_rules::{self, PROFILE},
 };
 use tokio::time::Instant;
 

@@ -192,7 +192,7 @@ impl Examiner<'_> {
     async fn audit(&self, facts: &DatabaseFacts) -> Result<GuardAudit, ExamineError> {
         let declared = (
             &self.backend.spec,
-            self.backend.additions.postgres.exempt_members_of.as_slice(),
+            self.backend.spec.exempt_members_of.as_slice(),
         );
         let audit = GuardAudit::read(
             self.session,
@@ -228,7 +228,7 @@ impl Examiner<'_> {
     async fn install(&mut self, is_sound: bool) -> Result<(), ExamineError> {
         let backend = self.backend;
         let publication =
-            Publication::find(self.session, &self.template, &backend.additions).await?;
+            Publication::find(self.session, &self.template, &backend.accepted_effects).await?;
         if is_sound
             && self
                 .installed

@@ -7,7 +7,7 @@
 use std::{collections::HashMap, time::Duration};
 
 use fencedlock_core::{
-    api::{Fix, FixExt, Problem, ProblemExt, conditions::reason},
+    api::{Fix, Problem, conditions::reason},
     util::text::shorten,
 };
 use fencedlock_rules::refusals::QUIET_PERIOD;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use fencedlock_core::api::{Fix, FixExt, REASON_TO_WRITE};
+use fencedlock_core::api::{Fix, REASON_TO_WRITE};
 use serde_json::json;
 
 use super::patterns::overlap;

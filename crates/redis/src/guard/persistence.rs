@@ -10,7 +10,7 @@
 //! user belongs to one node, can be written on a replica, and is never evicted.
 
 use fencedlock_core::{
-    api::{GuardMode, Problem, ProblemExt, conditions::reason},
+    api::{GuardMode, Problem, conditions::reason},
     util::text::shorten,
 };
 use fencedlock_rules::finding::Finding;

@@ -242,7 +242,6 @@ fn long_risk_acceptance_is_shortened_in_the_message() {
     spec.external.as_mut().unwrap().receiver = "c".repeat(253);
     let evaluation = evaluate(&BoundaryVerdictInput {
         spec: &spec,
-        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &owned(),
@@ -290,7 +289,6 @@ fn verdict_of(
 ) -> (BoundaryVerdict, &'static str) {
     let evaluation = evaluate(&BoundaryVerdictInput {
         spec,
-        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock,
@@ -358,7 +356,6 @@ fn verdict_expires_with_its_risk_acceptance() {
     let spec = external_spec(Some(NOW + 60));
     let evaluation = evaluate(&BoundaryVerdictInput {
         spec: &spec,
-        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &owned(),
@@ -540,7 +537,6 @@ fn enforce_is_recommended_only_once_the_guard_is_installed() {
         let spec = kubernetes("Observe", &[]);
         let evaluation = evaluate(&BoundaryVerdictInput {
             spec: &spec,
-            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &owned(),
@@ -599,7 +595,6 @@ fn schema_error_or_shared_target_makes_the_boundary_invalid() {
     }];
     let facts = BoundaryVerdictInput {
         spec: &spec,
-        refuses_by: None,
         field_errors: &errors,
         target_shared: None,
         lock: &owned(),
@@ -642,7 +637,6 @@ fn with_limits(limits: &[LimitName], covers: &[&str]) -> BoundaryEvaluation {
     };
     let facts = BoundaryVerdictInput {
         spec: &kubernetes("Enforce", covers),
-        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &owned(),

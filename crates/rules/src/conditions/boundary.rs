@@ -2,9 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, RiskAcceptance, conditions,
-        conditions::{ConditionDraft, Truth, boundary as on_boundary, find, reason},
-        kinds::BoundaryTypeExt,
+        BoundaryVerdict, RiskAcceptance,
+        conditions::{self, ConditionDraft, Truth, boundary as on_boundary, find, reason},
     },
     util::text::shorten,
 };

@@ -7,7 +7,6 @@ use fencedlock_core::{
         conditions::{
             ConditionDraft, Truth, boundary as on_boundary, find, lock as on_lock, reason,
         },
-        kinds::BoundaryTypeExt,
     },
     epoch::term::LeaseView,
     util::text::{and_more, shorten},

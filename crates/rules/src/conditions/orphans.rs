@@ -1,9 +1,6 @@
 //! How the condition `GuardInstalled` names the orphaned guards in the same store.
 
-use fencedlock_core::{
-    api::{BoundaryType, kinds::BoundaryTypeExt},
-    util::text::and_more,
-};
+use fencedlock_core::{api::BoundaryType, util::text::and_more};
 
 use crate::finding::{Finding, FindingSubject, Findings, Reason};
 

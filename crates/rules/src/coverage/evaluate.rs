@@ -6,12 +6,8 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{
-        Coverage, CoverageExt, NameList, NameListExt, WriteBoundarySpec,
-        kinds::WriteBoundarySpecExt,
-    },
+    api::{Coverage, NameList, WriteBoundarySpec},
     util::text::shorten,
-    with_fields,
 };
 
 use super::{
@@ -124,7 +120,7 @@ pub fn evaluate(
             .map_or_else(|_| Vec::new(), |all| unmatched(namespace, spec, all)),
     };
 
-    let coverage = with_fields!(Coverage {
+    let coverage = Coverage {
         scope: shorten(&permissions.scope, 256),
         writers: permissions.writers.clone(),
         not_checked: cause.or_else(|| is_guess.then(|| GUESSED_WRITER.to_owned())),
@@ -136,9 +132,9 @@ pub fn evaluate(
         exempt: NameList::new(
             spec.exempt_entries()
                 .into_iter()
-                .chain(permissions.exempt.iter().cloned())
+                .chain(permissions.exempt.iter().cloned()),
         ),
-    });
+    };
 
     (coverage, gaps)
 }

@@ -1,9 +1,7 @@
 //! Identifies the guards that can protect a write target.
 
 use fencedlock_core::api::{
-    RequestExemption, StoreIdExt, WriteBoundarySpec,
-    kinds::{WriteBoundarySpecExt, qualified_resource},
-    subject::parse_service_account,
+    RequestExemption, WriteBoundarySpec, kinds::qualified_resource, subject::parse_service_account,
 };
 
 use super::target::Target;

@@ -1,9 +1,6 @@
 //! Names of write targets, and the patterns of `spec.harmlessWrites` that match them.
 
-use fencedlock_core::api::{
-    WriteBoundarySpec,
-    kinds::{WriteBoundarySpecExt, qualified_resource},
-};
+use fencedlock_core::api::{WriteBoundarySpec, kinds::qualified_resource};
 
 /// A wildcard, in an RBAC rule and in a pattern.
 pub(super) const ANY: &str = "*";

@@ -1,6 +1,4 @@
-use fencedlock_core::api::{
-    Coverage, NameList, StoreIdExt, WriteBoundarySpec, conditions::MAX_MESSAGE,
-};
+use fencedlock_core::api::{Coverage, NameList, WriteBoundarySpec, conditions::MAX_MESSAGE};
 use serde_json::{Value, json};
 
 use super::*;

@@ -1,7 +1,4 @@
-use fencedlock_core::api::{
-    BoundaryType, Contract, ReceiverCheck, TokenKind, WriteBoundarySpec,
-    kinds::WriteBoundarySpecExt,
-};
+use fencedlock_core::api::{BoundaryType, Contract, ReceiverCheck, TokenKind, WriteBoundarySpec};
 use serde_json::{Value, json};
 
 use super::*;
@@ -56,7 +53,8 @@ fn mail_server() -> Boundary {
 }
 
 fn receiver(name: &str) -> Boundary {
-    let external = json!({"type": "External", "external": {"receiver": name}});
+    let check = (name == VERSIONED).then_some(ReceiverCheck::Version);
+    let external = json!({"type": "External", "external": {"receiver": name, "refusesBy": check}});
     (
         spec(external, &[LimitName::CannotEnforce]),
         BoundaryEvidence::default(),
@@ -75,7 +73,6 @@ fn fencing_with(
         .map(|(index, (spec, findings))| {
             let facts = BoundaryVerdictInput {
                 spec,
-                refuses_by: (spec.receiver() == Some(VERSIONED)).then_some(ReceiverCheck::Version),
                 field_errors: &[],
                 target_shared: None,
                 lock: &LockState::Taken,

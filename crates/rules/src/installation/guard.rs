@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use fencedlock_core::api::{
     BoundaryVerdict, FencedLockSpec, FencedLockStatus, LimitName, WriteBoundarySpec,
-    WriteBoundaryStatus, kinds::WriteBoundarySpecExt,
+    WriteBoundaryStatus,
 };
 use serde_json::Value;
 

@@ -6,7 +6,7 @@
 use fencedlock_core::{
     api::{
         BoundaryType, WriteBoundary,
-        kinds::{AfterDeletion, BoundaryTypeExt, GuardNames, WriteBoundarySpecExt},
+        kinds::{AfterDeletion, GuardNames},
     },
     util::{
         digest::sha256,

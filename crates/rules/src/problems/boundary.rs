@@ -2,10 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fix, FixExt, LimitName, LimitNameExt, Problem, ProblemExt, ReceiverCheck,
-        WriteBoundary,
+        BoundaryVerdict, Fix, LimitName, Problem, WriteBoundary,
         conditions::{MAX_MESSAGE, reason},
-        kinds::WriteBoundarySpecExt,
     },
     util::text::shorten,
 };
@@ -30,8 +28,6 @@ use crate::{
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Checks<'a> {
     pub field_errors: &'a [FieldError],
-    /// `spec.external.refusesBy`.
-    pub refuses_by: Option<ReceiverCheck>,
     pub gaps: Option<&'a Gaps>,
     /// The operator's user name in Kubernetes.
     pub operator: Option<&'a str>,
@@ -99,7 +95,7 @@ pub fn of_boundary(
             .flat_map(|gaps| coverage::unmatched(boundary, gaps)),
     );
 
-    complete_fixes(boundary, checks.refuses_by, &mut problems);
+    complete_fixes(boundary, &mut problems);
     list::sort(&mut problems, |_| {
         findings.verdict == Some(BoundaryVerdict::Violated)
     });
@@ -208,16 +204,16 @@ fn add_verdict(problems: &mut Vec<Problem>, verdict: Problem) {
     }
 }
 
-/// The problems of a recorded status, each with the boundary's name. An earlier operator records none, and a
-/// reader may have withdrawn the verdict since.
-pub fn current(boundary: &WriteBoundary, recorded: &[Problem]) -> Vec<Problem> {
+/// The problems of a recorded status, each with the boundary's name. They follow from its conditions if it
+/// lists none, as when a reader has withdrawn the verdict.
+pub fn current(boundary: &WriteBoundary) -> Vec<Problem> {
     let Some(status) = &boundary.status else {
         return Vec::new();
     };
 
     let findings = BoundaryFindings::from_status(status);
-    let mut problems = recorded.to_vec();
-    if recorded.is_empty() {
+    let mut problems = status.problems.clone();
+    if problems.is_empty() {
         problems = of_boundary(boundary, &findings, &Checks::default());
     } else if let Some(verdict) = findings.of_verdict
         && verdict.reason == reason::GUARD_NOT_IN_FORCE
@@ -304,17 +300,13 @@ fn of_limit(
 }
 
 /// Adds the fixes that follow from the spec, and the fields that make an acceptance valid.
-pub(super) fn complete_fixes(
-    boundary: &WriteBoundary,
-    refuses_by: Option<ReceiverCheck>,
-    problems: &mut [Problem],
-) {
+pub(super) fn complete_fixes(boundary: &WriteBoundary, problems: &mut [Problem]) {
     for problem in problems {
         let fix = problem
             .fix
             .take()
             .or_else(|| fix_for(boundary, &problem.reason));
-        problem.fix = fix.map(|fix| with_required_fields(fix, &boundary.spec, refuses_by));
+        problem.fix = fix.map(|fix| with_required_fields(fix, &boundary.spec));
     }
 }
 

@@ -4,9 +4,8 @@
 //! process takes over from another one come from conditions.
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Coverage, LimitName, Problem, ProblemExt, WriteBoundary, WriteBoundaryStatus,
+    BoundaryVerdict, Coverage, LimitName, Problem, WriteBoundary, WriteBoundaryStatus,
     conditions::{ConditionDraft, Truth, boundary as on_boundary, find, reason},
-    kinds::BoundaryTypeExt,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 

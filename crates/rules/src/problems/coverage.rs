@@ -1,10 +1,7 @@
 //! The problems that the coverage check finds: uncovered targets, and patterns that match nothing.
 
 use fencedlock_core::{
-    api::{
-        Fix, FixExt, LimitName, Problem, ProblemExt, REASON_TO_WRITE, SqlTables, WriteBoundary,
-        conditions::reason, kinds::WriteBoundarySpecExt,
-    },
+    api::{Fix, LimitName, Problem, REASON_TO_WRITE, SqlTables, WriteBoundary, conditions::reason},
     util::text::examples,
 };
 use serde_json::json;

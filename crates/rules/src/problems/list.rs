@@ -1,7 +1,10 @@
 //! The order and the size of a list of problems.
 
 use fencedlock_core::{
-    api::{Problem, ProblemExt, conditions, conditions::reason},
+    api::{
+        Problem,
+        conditions::{self, reason},
+    },
     util::text::{plural, printable, shorten},
 };
 

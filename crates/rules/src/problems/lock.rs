@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, FencedLock, FencedLockStatus, Fix, FixExt, Identity, OwnerGrant, Problem,
-        ProblemExt, Verdict, conditions::reason,
+        BoundaryVerdict, FencedLock, FencedLockStatus, Fix, Identity, OwnerGrant, Problem, Verdict,
+        conditions::reason,
     },
     util::text::is_dns_subdomain,
 };

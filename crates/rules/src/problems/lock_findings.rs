@@ -3,7 +3,7 @@
 //! The operator starts with [`LockFindings::new`]. Only [`LockFindings::from_status`] reads a status.
 
 use fencedlock_core::api::{
-    FencedLockStatus, LockClass, Problem, ProblemExt,
+    FencedLockStatus, LockClass, Problem,
     conditions::{ConditionDraft, Truth, find, is_false, lock as on_lock, reason},
 };
 

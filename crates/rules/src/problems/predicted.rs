@@ -5,10 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Coverage, Extended, FencedLock, LimitName, Problem, ProblemExt,
-        WriteBoundary,
+        BoundaryVerdict, Coverage, FencedLock, LimitName, Problem, WriteBoundary,
         conditions::{Truth, reason},
-        kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
     },
     util::text::with_sentence,
 };
@@ -38,7 +36,7 @@ use crate::{
 #[derive(Debug)]
 pub struct Namespace {
     pub locks: Vec<FencedLock>,
-    pub boundaries: Vec<Extended<WriteBoundary>>,
+    pub boundaries: Vec<WriteBoundary>,
     pub now: Timestamp,
 }
 
@@ -140,19 +138,13 @@ impl Namespace {
     }
 
     /// The problems of one of its boundaries.
-    pub fn of_boundary(
-        &self,
-        boundary: &Extended<WriteBoundary>,
-        reading: &StoreReading,
-    ) -> Vec<Problem> {
+    pub fn of_boundary(&self, boundary: &WriteBoundary, reading: &StoreReading) -> Vec<Problem> {
         let mut other_locks: Vec<_> = self.locks.iter().map(ResourceExt::name_any).collect();
         if other_locks.contains(&boundary.spec.lock_ref.name) {
             other_locks.clear();
         }
 
-        let refuses_by = boundary.additions.spec.external.refuses_by;
         let checks = Checks {
-            refuses_by,
             other_locks: &other_locks,
             ..Checks::default()
         };
@@ -166,7 +158,7 @@ impl Namespace {
             add_if_new(&mut problems, Problem::new(reason, message));
         }
 
-        complete_fixes(boundary, refuses_by, &mut problems);
+        complete_fixes(boundary, &mut problems);
         problems.retain(|problem| urgency(&problem.reason) != Priority::NextStep);
         list::sort(&mut problems, |_| false);
         problems
@@ -193,11 +185,10 @@ impl Namespace {
     }
 
     /// The verdict that follows from the specs alone.
-    fn evaluate(&self, boundary: &Extended<WriteBoundary>) -> BoundaryEvaluation {
+    fn evaluate(&self, boundary: &WriteBoundary) -> BoundaryEvaluation {
         let spec = &boundary.spec;
         let lock = self.lock(&spec.lock_ref.name);
-        let error = lock
-            .and_then(|lock| transactions::lock_error(&lock.spec, spec, &boundary.additions.spec));
+        let error = lock.and_then(|lock| transactions::lock_error(&lock.spec, spec));
 
         let targets = spec.targets();
         let rival = self.boundaries.iter().find(|other| {
@@ -211,9 +202,8 @@ impl Namespace {
 
         boundary::evaluate(&BoundaryVerdictInput {
             spec,
-            refuses_by: boundary.additions.spec.external.refuses_by,
             field_errors: error.as_slice(),
-            target_shared: rival.and_then(|rival| rival.object.metadata.name.as_deref()),
+            target_shared: rival.and_then(|rival| rival.metadata.name.as_deref()),
             lock: &lock.map_or(LockState::NotFound, |lock| {
                 LockState::seen_from(spec, &lock.spec, None)
             }),
@@ -233,7 +223,7 @@ impl Namespace {
             .collect();
         let names: Vec<_> = own
             .iter()
-            .filter_map(|boundary| boundary.object.metadata.name.as_deref())
+            .filter_map(|boundary| boundary.metadata.name.as_deref())
             .collect();
 
         let mut problems = Vec::new();
@@ -246,7 +236,7 @@ impl Namespace {
             let found = self
                 .boundaries
                 .iter()
-                .find(|boundary| boundary.object.name_any() == wanted);
+                .find(|boundary| boundary.name_any() == wanted);
             match found
                 .map(|boundary| &boundary.spec.lock_ref.name)
                 .filter(|typed| self.lock(typed).is_none())
@@ -271,11 +261,11 @@ impl Namespace {
     fn of_coordinator(
         &self,
         lock: &FencedLock,
-        own: &[&Extended<WriteBoundary>],
+        own: &[&WriteBoundary],
         is_registered: bool,
     ) -> Option<Problem> {
         let required = own.iter().map(|boundary| RequiredBoundary {
-            name: boundary.object.name_any(),
+            name: boundary.name_any(),
             listed: true,
             found: BoundaryLookup::Present(PresentBoundary {
                 type_: boundary.spec.type_,
@@ -289,10 +279,9 @@ impl Namespace {
 
         let evaluation = lock::evaluate(&LockVerdictInput {
             class: lock.spec.class,
-            external_token: lock.spec.compared_token(
-                own.iter()
-                    .map(|boundary| (&boundary.spec, boundary.additions.spec.external.refuses_by)),
-            ),
+            external_token: lock
+                .spec
+                .compared_token(own.iter().map(|boundary| &boundary.spec)),
             contract: lock.spec.contract,
             field_errors: &[],
             lease_shared_with: older.and_then(|older| older.metadata.name.as_deref()),

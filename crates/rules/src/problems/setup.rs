@@ -3,10 +3,7 @@
 //! A server chooses a part of an error's message, so fixes are built from the spec alone.
 
 use fencedlock_core::{
-    api::{
-        Fix, FixExt, Problem, ProblemExt, SecretKeyRef, WriteBoundary, WriteBoundarySpec,
-        kinds::WriteBoundarySpecExt, subject,
-    },
+    api::{Fix, Problem, SecretKeyRef, WriteBoundary, WriteBoundarySpec, subject},
     util::text::{shell_quoted, shorten},
 };
 

@@ -1,7 +1,4 @@
-use fencedlock_core::{
-    api::{FencedLock, Fix, FixExt, Problem, ProblemExt, WriteBoundary, conditions::reason},
-    with_fields,
-};
+use fencedlock_core::api::{FencedLock, Fix, Problem, WriteBoundary, conditions::reason};
 use serde_json::{Value, json};
 
 use super::*;
@@ -303,10 +300,10 @@ fn a_servers_message_never_becomes_part_of_a_fix() {
 
 #[test]
 fn a_bad_verdict_always_has_a_problem() {
-    let warning = with_fields!(Problem {
+    let warning = Problem {
         boundary: Some("db".into()),
         ..Problem::new(reason::NOTHING_MATCHED, "m")
-    });
+    };
     for reason in [
         "Inconclusive",
         "LimitNotAccepted",
@@ -338,10 +335,10 @@ fn a_lock_names_the_cause_before_its_consequences() {
         "boundaries": [{"name": "db", "type": "Postgres"}, {"name": "other", "type": "Postgres"}],
         "conditions": [condition("EpochActive", "FenceUnreadable", "the whole cause"),
             condition("Fenced", "Inconclusive", MAY_STILL_REFUSE), condition("LeaseRenewed", "RenewalsStopped", "m")]});
-    let login = with_fields!(Problem {
+    let login = Problem {
         boundary: Some("db".into()),
         ..Problem::new(reason::LOGIN_FAILED, "m")
-    });
+    };
     let all = lock(&status, vec![login]);
     assert_eq!(
         reasons(&all),
@@ -362,10 +359,10 @@ fn a_lock_names_the_cause_before_its_consequences() {
 fn an_unordered_token_comes_before_the_problems_of_a_store() {
     let status = json!({"verdict": "Unenforced", "reason": "TokenNotOrdered",
         "boundaries": [{"name": "db", "type": "Postgres"}]});
-    let secret = with_fields!(Problem {
+    let secret = Problem {
         boundary: Some("db".into()),
         ..Problem::new(reason::SECRET_FORBIDDEN, "m")
-    });
+    };
     assert_eq!(
         reasons(&lock(&status, vec![secret])),
         ["TokenNotOrdered", "SecretForbidden"]

@@ -117,23 +117,14 @@ impl ProbeResults {
     pub const fn activation(&self) -> Duration {
         self.activation
     }
-}
 
-/// Methods of [`ProbeResults`] that are not part of its released API.
-pub trait ProbeResultsExt {
     /// Frees the refusals, which take most of the memory and are needed only for a drill.
-    fn forget_refusals(&mut self);
-
-    /// Whether every probe that applies has passed.
-    fn are_passed(&self) -> bool;
-}
-
-impl ProbeResultsExt for ProbeResults {
-    fn forget_refusals(&mut self) {
+    pub fn forget_refusals(&mut self) {
         self.refusals = Vec::new();
     }
 
-    fn are_passed(&self) -> bool {
+    /// Whether every probe that applies has passed.
+    pub fn are_passed(&self) -> bool {
         self.outcomes
             .iter()
             .all(|(_, outcome)| matches!(outcome, Outcome::Passed | Outcome::NotApplicable(_)))

@@ -12,7 +12,7 @@ pub mod probe;
 pub mod run;
 pub mod script;
 
-pub use answers::{ProbeResults, ProbeResultsExt, Refusal};
+pub use answers::{ProbeResults, Refusal};
 pub use conclude::{Proven, conclude, drill_probes, micros, outcomes, results};
 pub use examination::OtherGuard;
 pub use limits::{default_limit, limit_detail, profile_limits};

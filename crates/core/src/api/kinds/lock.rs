@@ -1,10 +1,11 @@
 //! How a lock's coordinator works with the capabilities of its boundaries.
 
-use super::{postgres::accepts_tokens, redis::needs_password_hash, registration::BoundaryTypeExt};
+use super::{postgres::accepts_tokens, redis::needs_password_hash};
 use crate::api::{
-    additions::ReceiverCheck,
+    external::ReceiverCheck,
     fenced_lock::{EpochSource, FencedLockSpec, FencedLockStatus, TokenKind},
-    write_boundary::{GuardMode, WriteBoundarySpec},
+    guard_mode::GuardMode,
+    write_boundary::WriteBoundarySpec,
 };
 
 impl FencedLockStatus {
@@ -43,42 +44,30 @@ impl FencedLockSpec {
     pub fn waits_for(&self, boundary: &WriteBoundarySpec) -> bool {
         boundary.needs_activation(self.contract) && !self.is_taken_at(boundary)
     }
-}
 
-/// Methods of [`FencedLockSpec`] that are not part of its released API.
-pub trait FencedLockSpecExt {
     /// Whether this boundary's database issues the lock's epochs.
-    fn is_keyed_at(&self, boundary: &WriteBoundarySpec) -> bool;
-
-    /// The kind of token that these boundaries compare. It is `None` for a Lease, and if all of them are receivers
-    /// that compare nothing. Epochs from the database are ordered, but a conditional update issues no epochs, so it
-    /// compares the lock service's token.
-    fn compared_token<'a>(
-        &self,
-        boundaries: impl Iterator<Item = (&'a WriteBoundarySpec, Option<ReceiverCheck>)>,
-    ) -> Option<TokenKind>;
-}
-
-impl FencedLockSpecExt for FencedLockSpec {
-    fn is_keyed_at(&self, boundary: &WriteBoundarySpec) -> bool {
+    pub fn is_keyed_at(&self, boundary: &WriteBoundarySpec) -> bool {
         self.has_database_epochs()
             && boundary.type_.kind().issues_epochs
             && !boundary.is_conditional()
     }
 
-    fn compared_token<'a>(
+    /// The kind of token that these boundaries compare. It is `None` for a Lease, and if all of them are receivers
+    /// that compare nothing. Epochs from the database are ordered, but a conditional update issues no epochs, so it
+    /// compares the lock service's token.
+    pub fn compared_token<'a>(
         &self,
-        boundaries: impl Iterator<Item = (&'a WriteBoundarySpec, Option<ReceiverCheck>)>,
+        boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,
     ) -> Option<TokenKind> {
         let token = self.coordinator.external.as_ref()?.token;
         let boundaries: Vec<_> = boundaries.collect();
 
         let has_guard = boundaries
             .iter()
-            .any(|(boundary, _)| boundary.type_.kind().can_refuse);
+            .any(|boundary| boundary.type_.kind().can_refuse);
         let is_compared_by_receiver = boundaries
             .iter()
-            .any(|(_, check)| *check == Some(ReceiverCheck::Epoch));
+            .any(|boundary| boundary.refuses_by() == Some(ReceiverCheck::Epoch));
         // A lock without boundaries may still get one that compares its token.
         if !boundaries.is_empty() && !has_guard {
             // No database is declared, so none can issue epochs.
@@ -86,9 +75,7 @@ impl FencedLockSpecExt for FencedLockSpec {
         }
 
         let uses_epochs = self.has_database_epochs()
-            && !boundaries
-                .iter()
-                .any(|(boundary, _)| boundary.is_conditional());
+            && !boundaries.iter().any(|boundary| boundary.is_conditional());
         Some(if uses_epochs {
             TokenKind::Ordered
         } else {

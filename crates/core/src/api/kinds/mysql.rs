@@ -5,11 +5,7 @@ use super::{
     sql,
     traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, removal_command},
 };
-use crate::api::{
-    mysql::{MySqlBoundary, MySqlBoundaryExt},
-    postgres::Connection,
-    write_boundary::WriteBoundarySpec,
-};
+use crate::api::{mysql::MySqlBoundary, postgres::Connection, write_boundary::WriteBoundarySpec};
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     can_refuse: true,

@@ -6,7 +6,7 @@ use super::{
     traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, removal_command},
 };
 use crate::api::{
-    postgres::{Connection, PostgresBoundary, PostgresBoundaryExt},
+    postgres::{Connection, PostgresBoundary},
     write_boundary::{BoundaryType, WriteBoundarySpec},
 };
 

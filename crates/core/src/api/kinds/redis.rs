@@ -10,7 +10,7 @@ use super::{
 use crate::api::{
     postgres::Connection,
     redis::RedisBoundary,
-    write_boundary::{BoundaryType, StoreIdExt, WriteBoundarySpec},
+    write_boundary::{BoundaryType, WriteBoundarySpec},
 };
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {

@@ -6,20 +6,9 @@ use super::{
 };
 use crate::api::write_boundary::{BoundaryType, WriteBoundarySpec};
 
-/// Methods of [`BoundaryType`] that are not part of its released API.
-pub trait BoundaryTypeExt: Sized {
+impl BoundaryType {
     /// All boundary types.
-    const ALL: [Self; 6];
-
-    /// Returns the capabilities and message fragments of this type.
-    fn kind(self) -> BoundaryTraits;
-
-    /// The types that have a capability.
-    fn all_with(capability: fn(&BoundaryTraits) -> bool) -> impl Iterator<Item = Self>;
-}
-
-impl BoundaryTypeExt for BoundaryType {
-    const ALL: [Self; 6] = [
+    pub const ALL: [Self; 6] = [
         Self::Postgres,
         Self::Kubernetes,
         Self::Redis,
@@ -28,7 +17,8 @@ impl BoundaryTypeExt for BoundaryType {
         Self::MySQL,
     ];
 
-    fn kind(self) -> BoundaryTraits {
+    /// Returns the capabilities and message fragments of this type.
+    pub fn kind(self) -> BoundaryTraits {
         match self {
             Self::Postgres => postgres::TRAITS,
             Self::Kubernetes => kubernetes::TRAITS,
@@ -39,7 +29,8 @@ impl BoundaryTypeExt for BoundaryType {
         }
     }
 
-    fn all_with(capability: fn(&BoundaryTraits) -> bool) -> impl Iterator<Item = Self> {
+    /// The types that have a capability.
+    pub fn all_with(capability: fn(&BoundaryTraits) -> bool) -> impl Iterator<Item = Self> {
         Self::ALL
             .into_iter()
             .filter(move |type_| capability(&type_.kind()))

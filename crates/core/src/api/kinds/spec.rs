@@ -1,18 +1,19 @@
-//! What one boundary declares, whatever its type. Start with [`WriteBoundarySpecExt`].
+//! What one boundary declares, whatever its type.
 
 use super::{
     postgres::can_guard_ledger,
-    registration::{BoundaryTypeExt, section},
+    registration::section,
     section::{ExclusiveTarget, Protected, Section},
     traits::{BoundaryTraits, ObserveBehaviour},
 };
 use crate::api::{
     boundary_status::Contract,
-    external::{ExternalBoundary, Ledger},
+    external::{ExternalBoundary, Ledger, ReceiverCheck},
+    guard_mode::GuardMode,
     kubernetes::{ClaimKind, KubernetesBoundary, Reacquire},
     postgres::{SecretKeyRef, SqlTables},
     service_account::{InFlight, ServiceAccountBoundary},
-    write_boundary::{BoundaryType, GuardMode, WriteBoundarySpec},
+    write_boundary::{BoundaryType, WriteBoundarySpec},
 };
 
 /// Whether this version has a backend for the boundary.
@@ -46,126 +47,63 @@ impl WriteBoundarySpec {
     pub fn observes(&self) -> bool {
         self.guard_mode() == Some(GuardMode::Observe)
     }
-}
 
-/// Methods of [`WriteBoundarySpec`] that are not part of its released API.
-pub trait WriteBoundarySpecExt {
     /// The tables of a boundary in a SQL database.
-    fn sql_tables(&self) -> Option<SqlTables<'_>>;
-
-    /// Whether this is a SQL boundary without tables, which the schema allows only with `transactions`. Its guard
-    /// has no trigger.
-    fn only_checks_transactions(&self) -> bool;
-
-    /// The settings of a boundary that guards objects in the API server.
-    fn object_settings(&self) -> Option<&KubernetesBoundary>;
-
-    /// The settings of a boundary that fences every API write of an account.
-    fn account_settings(&self) -> Option<&ServiceAccountBoundary>;
-
-    /// The settings of a boundary whose receiver cannot refuse a former owner.
-    fn receiver_settings(&self) -> Option<&ExternalBoundary>;
-
-    /// `mode`, or Observe if it is unset. The CRD cannot declare that default, because it would also apply to
-    /// the boundaries that must have no mode.
-    fn mode_or_default(&self) -> GuardMode;
-
-    /// The mode of the guard. `None` if the operator installs no guard for this boundary.
-    fn guard_mode(&self) -> Option<GuardMode>;
-
-    /// Whether the guard identifies owners by their pods.
-    fn identifies_pods(&self) -> bool;
-
-    /// The settings of a guard that identifies owners by their pods.
-    fn pod_identity(&self) -> Option<PodIdentity<'_>>;
-
-    /// The tables, named objects or key patterns that no other lock may guard. Shared tables are not among them.
-    fn targets(&self) -> Vec<ExclusiveTarget<'_>>;
-
-    /// The user-chosen names of the targets, as pairs of description and name.
-    fn names(&self) -> Vec<(&'static str, &str)>;
-
-    /// The types whose section is set. In a valid spec that is exactly `spec.type`.
-    fn declared_types(&self) -> impl Iterator<Item = BoundaryType>;
-
-    /// Whether a section is set whose type has a capability. Unlike `spec.type`, a section has the data that the
-    /// capability needs, which matters only for an invalid spec.
-    fn declares(&self, capability: impl Fn(&BoundaryTraits) -> bool) -> bool;
-
-    /// Whether the guard shows in this way what mode Enforce would refuse, when it is in mode Observe.
-    fn observes_by(&self, observation: ObserveBehaviour) -> bool;
-
-    /// The Secret and key with the store's URL. `None` with `spec.connection`, whose Secrets others maintain.
-    fn url_key(&self) -> Option<&SecretKeyRef>;
-
-    /// The declared targets, as `status.coverage.guarded` lists them.
-    fn guarded_entries(&self) -> Vec<String>;
-
-    /// The declared exemptions, as `status.coverage.exempt` lists them.
-    fn exempt_entries(&self) -> Vec<String>;
-
-    /// The name of the ServiceAccount whose writes the boundary fences.
-    fn fenced_account(&self) -> Option<&str>;
-
-    /// Whether an activation waits for the requests of former owners that are still in flight.
-    fn drains(&self) -> bool;
-
-    /// The description of a receiver that cannot refuse a former owner.
-    fn receiver(&self) -> Option<&str>;
-
-    /// The ledger of the operations that are sent to the receiver.
-    fn ledger(&self) -> Option<&Ledger>;
-
-    /// Whether the operator installs a guard for this boundary on a table with the name of the ledger's.
-    fn guards_ledger(&self, ledger: &Ledger) -> bool;
-}
-
-impl WriteBoundarySpecExt for WriteBoundarySpec {
-    fn sql_tables(&self) -> Option<SqlTables<'_>> {
+    pub fn sql_tables(&self) -> Option<SqlTables<'_>> {
         sections(self).find_map(|section| match section.protected() {
             Protected::Tables(settings) => Some(settings),
             _ => None,
         })
     }
 
-    fn only_checks_transactions(&self) -> bool {
+    /// Whether this is a SQL boundary without tables, which the schema allows only with `transactions`. Its guard
+    /// has no trigger.
+    pub fn only_checks_transactions(&self) -> bool {
         self.sql_tables().is_some_and(|sql| !sql.has_tables())
     }
 
-    fn object_settings(&self) -> Option<&KubernetesBoundary> {
+    /// The settings of a boundary that guards objects in the API server.
+    pub fn object_settings(&self) -> Option<&KubernetesBoundary> {
         sections(self).find_map(|section| match section.protected() {
             Protected::Objects(settings) => Some(settings),
             _ => None,
         })
     }
 
-    fn account_settings(&self) -> Option<&ServiceAccountBoundary> {
+    /// The settings of a boundary that fences every API write of an account.
+    pub fn account_settings(&self) -> Option<&ServiceAccountBoundary> {
         sections(self).find_map(|section| match section.protected() {
             Protected::Account(settings) => Some(settings),
             _ => None,
         })
     }
 
-    fn receiver_settings(&self) -> Option<&ExternalBoundary> {
+    /// The settings of a boundary whose receiver cannot refuse a former owner.
+    pub fn receiver_settings(&self) -> Option<&ExternalBoundary> {
         sections(self).find_map(|section| match section.protected() {
             Protected::Receiver(settings) => Some(settings),
             _ => None,
         })
     }
 
-    fn mode_or_default(&self) -> GuardMode {
+    /// `mode`, or Observe if it is unset. The CRD cannot declare that default, because it would also apply to
+    /// the boundaries that must have no mode.
+    pub fn mode_or_default(&self) -> GuardMode {
         self.mode.unwrap_or(GuardMode::Observe)
     }
 
-    fn guard_mode(&self) -> Option<GuardMode> {
+    /// The mode of the guard. `None` if the operator installs no guard for this boundary.
+    pub fn guard_mode(&self) -> Option<GuardMode> {
         (self.type_.kind().can_refuse && !self.is_conditional()).then(|| self.mode_or_default())
     }
 
-    fn identifies_pods(&self) -> bool {
+    /// Whether the guard identifies owners by their pods.
+    pub fn identifies_pods(&self) -> bool {
         self.pod_identity().is_some()
     }
 
-    fn pod_identity(&self) -> Option<PodIdentity<'_>> {
+    /// The settings of a guard that identifies owners by their pods.
+    pub fn pod_identity(&self) -> Option<PodIdentity<'_>> {
         if let Some(account) = self.account_settings() {
             return Some(PodIdentity {
                 containers: &account.containers,
@@ -182,29 +120,36 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
         })
     }
 
-    fn targets(&self) -> Vec<ExclusiveTarget<'_>> {
+    /// The tables, named objects or key patterns that no other lock may guard. Shared tables are not among them.
+    pub fn targets(&self) -> Vec<ExclusiveTarget<'_>> {
         own_section(self).map_or_else(Vec::new, |section| section.targets(self))
     }
 
-    fn names(&self) -> Vec<(&'static str, &str)> {
+    /// The user-chosen names of the targets, as pairs of description and name.
+    pub fn names(&self) -> Vec<(&'static str, &str)> {
         own_section(self).map_or_else(Vec::new, Section::names)
     }
 
-    fn declared_types(&self) -> impl Iterator<Item = BoundaryType> {
+    /// The types whose section is set. In a valid spec that is exactly `spec.type`.
+    pub fn declared_types(&self) -> impl Iterator<Item = BoundaryType> {
         BoundaryType::ALL
             .into_iter()
             .filter(move |type_| section(self, *type_).is_some())
     }
 
-    fn declares(&self, capability: impl Fn(&BoundaryTraits) -> bool) -> bool {
+    /// Whether a section is set whose type has a capability. Unlike `spec.type`, a section has the data that the
+    /// capability needs, which matters only for an invalid spec.
+    pub fn declares(&self, capability: impl Fn(&BoundaryTraits) -> bool) -> bool {
         self.declared_types().any(|type_| capability(&type_.kind()))
     }
 
-    fn observes_by(&self, observation: ObserveBehaviour) -> bool {
+    /// Whether the guard shows in this way what mode Enforce would refuse, when it is in mode Observe.
+    pub fn observes_by(&self, observation: ObserveBehaviour) -> bool {
         self.declares(|kind| kind.observation == observation)
     }
 
-    fn url_key(&self) -> Option<&SecretKeyRef> {
+    /// The Secret and key with the store's URL. `None` with `spec.connection`, whose Secrets others maintain.
+    pub fn url_key(&self) -> Option<&SecretKeyRef> {
         let url = sql_section(self)
             .into_iter()
             .chain(sections(self))
@@ -212,7 +157,8 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
         self.connection.is_none().then_some(&url.secret_key_ref)
     }
 
-    fn guarded_entries(&self) -> Vec<String> {
+    /// The declared targets, as `status.coverage.guarded` lists them.
+    pub fn guarded_entries(&self) -> Vec<String> {
         let others = sections(self).filter(|section| !has_tables(*section));
         sql_section(self)
             .into_iter()
@@ -221,29 +167,40 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
             .collect()
     }
 
-    fn exempt_entries(&self) -> Vec<String> {
+    /// The declared exemptions, as `status.coverage.exempt` lists them.
+    pub fn exempt_entries(&self) -> Vec<String> {
         sections(self).flat_map(Section::exempt_entries).collect()
     }
 
-    fn fenced_account(&self) -> Option<&str> {
+    /// The name of the ServiceAccount whose writes the boundary fences.
+    pub fn fenced_account(&self) -> Option<&str> {
         self.account_settings().map(|account| account.name.as_str())
     }
 
-    fn drains(&self) -> bool {
+    /// Whether an activation waits for the requests of former owners that are still in flight.
+    pub fn drains(&self) -> bool {
         let account = self.account_settings();
         !self.observes() && account.is_some_and(|account| account.in_flight != InFlight::Ignore)
     }
 
-    fn receiver(&self) -> Option<&str> {
+    /// The description of a receiver that cannot refuse a former owner.
+    pub fn receiver(&self) -> Option<&str> {
         self.receiver_settings()
             .map(|external| external.receiver.as_str())
     }
 
-    fn ledger(&self) -> Option<&Ledger> {
+    /// What the receiver is declared to compare in order to refuse a former owner.
+    pub fn refuses_by(&self) -> Option<ReceiverCheck> {
+        self.receiver_settings()?.refuses_by
+    }
+
+    /// The ledger of the operations that are sent to the receiver.
+    pub fn ledger(&self) -> Option<&Ledger> {
         self.receiver_settings()?.ledger.as_ref()
     }
 
-    fn guards_ledger(&self, ledger: &Ledger) -> bool {
+    /// Whether the operator installs a guard for this boundary on a table with the name of the ledger's.
+    pub fn guards_ledger(&self, ledger: &Ledger) -> bool {
         can_guard_ledger(self)
             && !self.is_conditional()
             && self
@@ -259,7 +216,7 @@ fn sections(spec: &WriteBoundarySpec) -> impl Iterator<Item = &dyn Section> {
         .filter_map(move |type_| section(spec, type_))
 }
 
-/// The section that [`WriteBoundarySpecExt::sql_tables`] describes.
+/// The section that [`WriteBoundarySpec::sql_tables`] describes.
 fn sql_section(spec: &WriteBoundarySpec) -> Option<&dyn Section> {
     sections(spec).find(|section| has_tables(*section))
 }

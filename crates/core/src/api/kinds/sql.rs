@@ -1,10 +1,7 @@
 //! What the descriptions of SQL databases have in common.
 
 use super::{section::ExclusiveTarget, traits::OrphanMessages};
-use crate::api::{
-    postgres::SqlTables,
-    write_boundary::{StoreIdExt, WriteBoundarySpec},
-};
+use crate::api::{postgres::SqlTables, write_boundary::WriteBoundarySpec};
 
 pub(super) const ROLLBACK_CAUSE: &str = "database was restored or failed over";
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{
-    api::{ClaimKind, Fix, FixExt, LimitName, REASON_TO_WRITE, SubjectExemption, subject::Subject},
+    api::{ClaimKind, Fix, LimitName, REASON_TO_WRITE, SubjectExemption, subject::Subject},
     util::text::examples,
 };
 use fencedlock_rules::{

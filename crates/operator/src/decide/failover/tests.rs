@@ -1,7 +1,4 @@
-use fencedlock_core::{
-    api::{BoundaryVerdict, Contract},
-    with_fields,
-};
+use fencedlock_core::api::{BoundaryVerdict, Contract};
 use fencedlock_rules::{
     boundary::{BoundaryVerdictInput, evaluate, guard_proven_until},
     evidence::{Evidence, LockState, ProofSummary},
@@ -217,10 +214,10 @@ fn a_users_floor_recovers_keys_only_once_their_database_has_applied_it() {
         },
     );
     for (floor, applied_floor, expected) in [(5, 5, "recover"), (9, 5, "recover"), (9, 9, "")] {
-        let keys = Some(with_fields!(KeyFences {
+        let keys = Some(KeyFences {
             estimated_count: 1,
-            applied_floor
-        }));
+            applied_floor,
+        });
         settle_recovery(
             &mut known,
             &LockFacts {
@@ -362,7 +359,6 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
         );
         let input = BoundaryVerdictInput {
             spec: &boundary.spec,
-            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &LockState::Taken,

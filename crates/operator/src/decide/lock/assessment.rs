@@ -4,7 +4,6 @@ use fencedlock_core::{
     api::{
         FencedLock, FencedLockStatus,
         conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
-        kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
     },
     epoch::{
         grant::{self, GrantOutcome, LeaseRead},
@@ -67,10 +66,7 @@ pub(super) fn assess(
         ),
     };
 
-    let specs = observed
-        .boundaries
-        .iter()
-        .filter_map(BoundaryEntry::spec_and_check);
+    let specs = observed.boundaries.iter().filter_map(BoundaryEntry::spec);
     let behind = lagging_boundaries(
         &activations.all,
         &epochs.decision.standing,
@@ -128,7 +124,7 @@ fn health_conditions(
         .boundaries
         .iter()
         .filter_map(BoundaryEntry::present)
-        .map(|(name, boundary, evidence)| (name, &**boundary, evidence))
+        .map(|(name, boundary, evidence)| (name, boundary, evidence))
         .collect();
 
     let mut health = health::of_lock(&present);
@@ -301,7 +297,6 @@ fn evaluate_boundary(
 
             let facts = boundary::BoundaryVerdictInput {
                 spec,
-                refuses_by: object.additions.spec.external.refuses_by,
                 field_errors,
                 target_shared: None,
                 lock,

@@ -4,7 +4,7 @@
 //! Start with [`decide`].
 
 use fencedlock_core::{
-    api::{FencedLockStatus, LockAdditions},
+    api::FencedLockStatus,
     epoch::{grant, mint::Reservation},
     util::text::{shorten, truncate_to_seconds},
 };
@@ -19,7 +19,7 @@ use super::{
     epochs::plan_epochs,
     progress::{obsolete_activations, plan_activations},
     reads::{RequiredRead, required_read},
-    status::{findings, next_additions, next_status},
+    status::{describe, findings, next_status},
 };
 use crate::decide::{
     activations::{fences_to_raise, next_restart_drain_end},
@@ -47,8 +47,6 @@ pub struct LockDecision {
     pub until: Option<Timestamp>,
     /// The read that is required before this decision may be applied.
     pub needs: Option<RequiredRead>,
-    /// The fields of the next status that [`FencedLockStatus`] lacks.
-    pub additions: LockAdditions,
 }
 
 /// Computes a lock's next status, and what has to be done for it.
@@ -72,7 +70,7 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         &lock_state,
         context.has_lapsed,
     );
-    let (status, stalls_at) =
+    let (mut status, stalls_at) =
         next_status(observed, &before, &epochs, &activations, &assessment, &now);
 
     let new_term = new_term(observed, &epochs.decision);
@@ -90,6 +88,9 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
     }
 
     let findings = findings(observed, &epochs, &activations, &assessment);
+    let needs = required_read(observed, &before, &status, &epochs.changes);
+    describe(&mut status, observed, context, &assessment, &findings);
+
     let drained_at = next_restart_drain_end(observed, status.grant.as_ref(), &status.recent_owners);
     LockDecision {
         announcements,
@@ -104,10 +105,9 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         .into_iter()
         .flatten()
         .min(),
-        needs: required_read(observed, &before, &status, &epochs.changes),
+        needs,
         reserve: epochs.reserve,
         grant: epochs.decision,
-        additions: next_additions(observed, context, &status, &assessment, &findings),
         obsolete_activations: obsolete_activations(observed, &before),
         status,
     }

@@ -3,10 +3,8 @@
 use fencedlock_core::{
     api::{BoundaryStatus, FencedLockStatus},
     epoch::{
-        Epoch,
-        grant::{self, GrantDecisionExt},
+        Epoch, grant,
         mint::{self, Reservation, TrustedFence},
-        pod::PodViewExt,
         recent::{self, RecentOwner},
         recorded::Grant,
     },

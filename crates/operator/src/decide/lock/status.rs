@@ -2,10 +2,9 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryStatus, DeletionPolicy, FencedLockStatus, GuardMode, LockAdditions, LockClass,
-        MAX_BOUNDARIES, Verdict,
+        BoundaryStatus, DeletionPolicy, FencedLockStatus, GuardMode, LockClass, MAX_BOUNDARIES,
+        Verdict,
         conditions::{merge, reason},
-        kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
     },
     epoch::{Epoch, grant, recorded::OwnerRecord},
     util::text::truncate_to_seconds,
@@ -73,6 +72,7 @@ pub(super) fn next_status(
         boundaries: boundary_statuses(observed, boundaries, &activations.all, owner_epoch, before),
         proven_at: evaluation.proven_at.map(|at| Time(truncate_to_seconds(at))),
         conditions,
+        ..before.clone()
     };
 
     if observed.is_list_refused {
@@ -92,21 +92,19 @@ pub(super) fn next_status(
     (status, stalls_at)
 }
 
-/// The fields of the next status that [`FencedLockStatus`] lacks.
-pub(super) fn next_additions(
+/// Sets the fields that describe the rest of the status to its readers.
+pub(super) fn describe(
+    status: &mut FencedLockStatus,
     observed: &LockSnapshot,
     context: &LockContext,
-    status: &FencedLockStatus,
     assessment: &Assessment,
     findings: &LockFindings,
-) -> LockAdditions {
-    let mut additions = LockAdditions::default();
-    let next = &mut additions.status;
-
+) {
     let evaluation = &assessment.evaluation;
-    if evaluation.verdict >= Verdict::RiskAccepted {
-        next.valid_until = evaluation.until.map(|at| Time(truncate_to_seconds(at)));
-    }
+    let until = evaluation
+        .until
+        .filter(|_| evaluation.verdict >= Verdict::RiskAccepted);
+    status.valid_until = until.map(|at| Time(truncate_to_seconds(at)));
 
     let problems = problems::of_lock(
         &observed.lock,
@@ -114,12 +112,10 @@ pub(super) fn next_additions(
         findings,
         context.boundary_problems.clone(),
     );
-    next.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
-    next.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
-    next.fenced_as = fenced::fenced_as(status).map(str::to_owned);
-    next.deletion_policy = deletion_policy(status, context);
-
-    additions
+    status.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
+    status.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
+    status.fenced_as = fenced::fenced_as(status).map(str::to_owned);
+    status.deletion_policy = deletion_policy(status, context);
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.

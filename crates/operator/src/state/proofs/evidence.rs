@@ -15,7 +15,7 @@ use fencedlock_rules::{
 };
 use fencedlock_store::{
     Examination, Fence, MovedBy,
-    proof::{ProbeResults, ProbeResultsExt, Proven, conclude},
+    proof::{ProbeResults, Proven, conclude},
 };
 use k8s_openapi::jiff::Timestamp;
 use tokio::time::Instant;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use fencedlock_core::{
-    api::{WriteBoundary, WriteBoundaryStatus, kinds::WriteBoundarySpecExt},
+    api::{WriteBoundary, WriteBoundaryStatus},
     epoch::EpochFloor,
 };
 use fencedlock_rules::{
@@ -524,7 +524,6 @@ mod tests {
     use fencedlock_core::{
         api::{KeyFences, LimitName},
         epoch::Epoch,
-        with_fields,
     };
     use fencedlock_memory::Memory;
     use fencedlock_rules::finding::Obstacle;
@@ -633,11 +632,9 @@ mod tests {
         };
         // Returns whether the next proof attempt is early.
         let is_early_after = |state: &mut Lifecycle, applied_floor: Option<u64>| {
-            let keys = applied_floor.map(|applied_floor| {
-                with_fields!(KeyFences {
-                    estimated_count: 0,
-                    applied_floor
-                })
+            let keys = applied_floor.map(|applied_floor| KeyFences {
+                estimated_count: 0,
+                applied_floor,
             });
             examine(
                 state,

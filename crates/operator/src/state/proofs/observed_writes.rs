@@ -5,7 +5,6 @@ use std::{cmp::Reverse, time::Duration};
 use fencedlock_core::{
     api::{Observed, ObservedWriter, conditions::MAX_MESSAGE},
     util::text::{shorten, truncate_to_seconds},
-    with_fields,
 };
 use fencedlock_rules::counts_reset::CountsReset;
 use fencedlock_store::Examination;
@@ -52,7 +51,7 @@ pub(super) fn summarize(
 
 /// A writer within the size limits of a status, with its time in whole seconds.
 fn bounded(writer: &ObservedWriter) -> ObservedWriter {
-    with_fields!(ObservedWriter {
+    ObservedWriter {
         role: shorten(&writer.role, MAX_NAME),
         target: writer
             .target
@@ -63,7 +62,7 @@ fn bounded(writer: &ObservedWriter) -> ObservedWriter {
             .last_at
             .as_ref()
             .map(|at| Time(truncate_to_seconds(at.0))),
-    })
+    }
 }
 
 /// Chooses between the recorded counts and this process's. New counts are written at once, and a new date

@@ -8,14 +8,9 @@ use std::{
 };
 
 use fencedlock_core::{
-    api,
-    api::{
-        BoundaryStatusAdditions, Drill, NameListExt, WriteBoundary, WriteBoundaryStatus,
-        kinds::WriteBoundarySpecExt,
-    },
+    api::{self, Drill, WriteBoundary, WriteBoundaryStatus},
     epoch::EpochFloor,
     util::text::truncate_to_seconds,
-    with_fields,
 };
 use fencedlock_rules::{counts_reset::CountsReset, evidence::BoundaryEvidence};
 use fencedlock_store::{Backends, Examination, Owner, Recovery, Urgency, proof, proof::OtherGuard};
@@ -434,18 +429,15 @@ impl Proofs {
         reading.supersedes(recorded).then_some(reading.value)
     }
 
-    /// The next values of the additional status fields, such as `checkedAt`. None is a reason to write the status.
-    pub(crate) fn times(
-        &self,
-        boundary: &WriteBoundary,
-        recorded: &BoundaryStatusAdditions,
-    ) -> BoundaryStatusAdditions {
+    /// The recorded status, with the next values of fields such as `checkedAt`. None is a reason to write the status.
+    pub(crate) fn times(&self, boundary: &WriteBoundary) -> WriteBoundaryStatus {
+        let recorded = boundary.status.clone().unwrap_or_default();
         let time = |own: Option<Timestamp>, recorded: &Option<Time>| {
             own.map(|at| Time(truncate_to_seconds(at)))
                 .or_else(|| recorded.clone())
         };
 
-        with_fields!(BoundaryStatusAdditions {
+        WriteBoundaryStatus {
             mode: boundary.spec.guard_mode(),
             checked_at: time(
                 self.current(boundary, |state| state.publication.checked_at),
@@ -463,14 +455,11 @@ impl Proofs {
                 .last(boundary)
                 .map_or_else(
                     || recorded.unlisted_writers.clone(),
-                    |last| unlisted_writers(&last)
+                    |last| unlisted_writers(&last),
                 )
                 .filter(|_| boundary.spec.observes()),
-            replication: recorded.replication.clone(),
-            refusals: recorded.refusals.clone(),
-            unclaimed_counter: recorded.unclaimed_counter,
-            problems: recorded.problems.clone(),
-        })
+            ..recorded
+        }
     }
 
     /// Whether this process has ended a attempt to prove the boundary's current spec.

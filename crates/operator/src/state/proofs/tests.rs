@@ -7,7 +7,6 @@ use fencedlock_core::{
         DRILL_ANNOTATION, KeyFences, LimitName, ShortDuration, WriteBoundary, conditions::reason,
     },
     epoch::Epoch,
-    with_fields,
 };
 use fencedlock_memory::Memory;
 use fencedlock_rules::{
@@ -123,7 +122,6 @@ impl Scenario {
         let findings = self.proofs.evidence(&self.boundary, self.now());
         let facts = BoundaryVerdictInput {
             spec: &self.boundary.spec,
-            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &LockState::Taken,
@@ -305,10 +303,10 @@ async fn result(name: &str, number: u64) -> Result<Examination, ExamineError> {
         "failover" => found.server = "another".into(),
         "voiding" | "draining" | "unenrolled" => found.voids_proof = true,
         "keys" => {
-            found.keys = Some(with_fields!(KeyFences {
+            found.keys = Some(KeyFences {
                 estimated_count: 1,
-                applied_floor: number
-            }));
+                applied_floor: number,
+            });
         }
         _ => panic!("unknown event {name}"),
     }

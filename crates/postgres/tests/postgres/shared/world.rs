@@ -92,7 +92,6 @@ impl World {
                 boundary.with_defect(original, defect)
             })
             .with_database_epochs(self.has_keys)
-            .with_additions(serde_json::from_value(json!({"postgres": self.spec})).unwrap())
     }
 
     pub fn request(&self, floor: u64) -> ExamineRequest {

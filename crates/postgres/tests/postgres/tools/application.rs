@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use fencedlock_core::{
-    api::{BoundarySpecAdditions, GuardMode, WriteBoundarySpec},
+    api::{GuardMode, WriteBoundarySpec},
     epoch::Epoch,
 };
 use fencedlock_postgres::Postgres;
@@ -18,7 +18,7 @@ use fencedlock_test_servers::{
 };
 use fencedlock_testkit::{program, repository};
 use k8s_openapi::jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::TempDir;
 
 use crate::{
@@ -39,8 +39,8 @@ pub const MODES: [(GuardMode, bool); 2] = [(GuardMode::Observe, true), (GuardMod
 
 pub struct Application {
     pub world: World,
-    /// The fields of the spec that `PostgresBoundary` lacks.
-    pub additions: Value,
+    /// `spec.acceptSideEffects`.
+    pub accepted_effects: Vec<String>,
     /// The working directory of the tools.
     pub directory: TempDir,
     /// The claims of the former and the current owner.
@@ -65,7 +65,7 @@ impl Application {
             .await;
         Self {
             world,
-            additions: json!({}),
+            accepted_effects: Vec::new(),
             directory: TempDir::new().unwrap(),
             claims: Default::default(),
         }
@@ -96,9 +96,9 @@ impl Application {
     }
 
     pub fn boundary(&self) -> Postgres {
-        let additions: BoundarySpecAdditions =
-            serde_json::from_value(self.additions.clone()).unwrap();
-        self.world.boundary().with_additions(additions)
+        self.world
+            .boundary()
+            .accepting(self.accepted_effects.clone())
     }
 
     /// `is_known` states that the guard was installed before.
@@ -141,7 +141,6 @@ impl Application {
         let evidence = Evidence::Seen(Box::new(findings));
         let input = BoundaryVerdictInput {
             spec: &spec,
-            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &lock,

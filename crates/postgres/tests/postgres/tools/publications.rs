@@ -136,7 +136,8 @@ async fn a_published_database_gets_no_guard_until_that_is_accepted() {
 
         let accepted: serde_json::Value =
             serde_saphyr::from_str(&recipe("yaml", "acceptSideEffects")).unwrap();
-        application.additions = accepted["spec"].clone();
+        application.accepted_effects =
+            serde_json::from_value(accepted["spec"]["acceptSideEffects"].clone()).unwrap();
         let log = || std::fs::read_to_string(server().dir.join("data.log")).unwrap();
         let logged = log().len();
         application.install().await;
@@ -282,7 +283,7 @@ mod extended {
             };
             assert_eq!(application.writes().await, ["ok", "ok", stale]);
 
-            application.additions = json!({"acceptSideEffects": ["PublishedTables"]});
+            application.accepted_effects = vec!["PublishedTables".into()];
             let examination = application.report(true).await;
             assert!(is_proven(&examination) && !is_reported(examination.notes()));
         }

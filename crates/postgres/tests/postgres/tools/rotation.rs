@@ -29,7 +29,7 @@ async fn with_administrator() -> Application {
         .replace("dba", &format!("{}_dba", application.world.db.writer));
     let documented: Value = serde_saphyr::from_str(&documented).unwrap();
     application.world.spec["exemptRoles"] = documented["postgres"]["exemptRoles"].clone();
-    application.additions = documented;
+    application.world.spec["exemptMembersOf"] = documented["postgres"]["exemptMembersOf"].clone();
     application.install().await;
     application
 }
@@ -45,7 +45,7 @@ async fn an_exemption_extends_to_members_only_on_request() {
     application.check("two new logins").await;
     assert_eq!(application.report(true).await.exempt_logins, Some(logins));
 
-    application.additions = json!({});
+    application.world.spec["exemptMembersOf"] = json!([]);
     let (verdict, message) = application.verdict().await;
     assert_eq!(verdict, "Unproven BypassFound");
     assert!(message.contains("or exemptMembersOf: ["), "{message}");
@@ -113,15 +113,16 @@ async fn an_exemption_extends_to_members_for_a_conditional_update() {
     text(&app.db.admin, &sql).await;
     let mut spec = app.spec(HELD);
     spec["exemptRoles"] = json!([{"role": format!("{writer}_dba"), "reason": "runs the database"}]);
-    let boundary = app.declared(spec, WritesPerEpoch::Many);
+    let boundary = app.declared(spec.clone(), WritesPerEpoch::Many);
     assert!(!is_proven(
         &boundary
             .examine_now(&ExamineRequest::default())
             .await
             .unwrap()
     ));
-    let additions = json!({"postgres": {"exemptMembersOf": [format!("{writer}_dba")]}});
-    let boundary = boundary.with_additions(serde_json::from_value(additions).unwrap());
+
+    spec["exemptMembersOf"] = json!([format!("{writer}_dba")]);
+    let boundary = app.declared(spec, WritesPerEpoch::Many);
     let report = boundary.report(&ExamineRequest::default()).await.unwrap();
     assert!(is_proven(&report), "{report:?}");
     assert_eq!(report.exempt_logins, Some(vec![format!("{writer}_v1")]));

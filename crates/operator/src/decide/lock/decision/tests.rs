@@ -124,7 +124,6 @@ fn a_boundary_without_tables_is_not_activated_and_blocks_the_grant_of_a_lease() 
         unreachable!()
     };
     Arc::make_mut(object)
-        .object
         .spec
         .postgres
         .as_mut()
@@ -773,8 +772,8 @@ fn stale_cache_does_not_remove_a_boundary_from_the_status() {
         let BoundaryEntryState::Present { object, .. } = &mut counted.state else {
             panic!()
         };
-        Arc::make_mut(object).object.metadata.generation = Some(generation);
-        Arc::make_mut(object).object.metadata.uid = Some(uid.to_owned());
+        Arc::make_mut(object).metadata.generation = Some(generation);
+        Arc::make_mut(object).metadata.uid = Some(uid.to_owned());
         counted
     };
     let first = observed("CorrectnessCritical", version("b", 2));
@@ -929,7 +928,7 @@ fn the_status_shows_an_unset_mode_as_observe_if_the_operator_installs_a_guard() 
         let BoundaryEntryState::Present { object, .. } = &mut entry.state else {
             unreachable!()
         };
-        let spec = &mut Arc::make_mut(object).object.spec;
+        let spec = &mut Arc::make_mut(object).spec;
         (spec.type_, spec.mode) = (type_, None);
         spec.postgres.as_mut().unwrap().conditional_update =
             update.map(|update| serde_json::from_value(update).unwrap());

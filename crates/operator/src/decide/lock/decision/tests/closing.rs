@@ -11,7 +11,7 @@ fn fenced(mut entry: BoundaryEntry, epoch: u64, holder: &str) -> BoundaryEntry {
         unreachable!()
     };
     let status = json!({"fence": {"epoch": epoch, "holder": holder}});
-    Arc::make_mut(object).object.status = Some(serde_json::from_value(status).unwrap());
+    Arc::make_mut(object).status = Some(serde_json::from_value(status).unwrap());
     entry
 }
 
@@ -83,7 +83,6 @@ impl RestartingPod {
             unreachable!()
         };
         let fence = Arc::make_mut(object)
-            .object
             .status
             .as_mut()
             .unwrap()
@@ -169,7 +168,7 @@ fn a_redis_fence_is_closed_for_a_holder_without_a_password_hash() {
     let BoundaryEntryState::Present { object, .. } = &mut redis.state else {
         unreachable!()
     };
-    Arc::make_mut(object).object.spec.type_ = fencedlock_core::api::BoundaryType::Redis;
+    Arc::make_mut(object).spec.type_ = fencedlock_core::api::BoundaryType::Redis;
     assert_eq!(
         outcome(&taken_over(redis.clone(), lease("y", 1))),
         (3, closed_at(2))

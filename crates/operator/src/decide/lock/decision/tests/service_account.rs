@@ -25,7 +25,7 @@ fn account(extra: &Value, change: impl FnOnce(&mut BoundaryEvidence)) -> Boundar
     else {
         unreachable!()
     };
-    Arc::make_mut(object).object.spec = serde_json::from_value(spec).unwrap();
+    Arc::make_mut(object).spec = serde_json::from_value(spec).unwrap();
     change(findings);
     entry
 }
@@ -213,12 +213,10 @@ fn each_limit_needs_an_acceptance_and_weak_settings_give_no_contract() {
         );
         spec["riskAcceptance"] = json!({"covers": [limit], "acceptedBy": "x", "reason": "y", "expires": at(60).to_string()});
         let LockDecision {
-            status: accepted,
-            additions,
-            ..
+            status: accepted, ..
         } = evaluate(&spec);
         assert_eq!(
-            additions.status.valid_until,
+            accepted.valid_until,
             Some(Time(at(60))),
             "{limit}: valid as long as the acceptance"
         );
