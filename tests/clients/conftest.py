@@ -30,8 +30,8 @@ from session import (
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "core_without_variations: a long scenario, which `make test-clients-core` does not vary")
-    config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients-core` runs it")
+    config.addinivalue_line("markers", "core_without_variations: a long scenario, which `make test-clients VARIANT=core` does not vary")
+    config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients VARIANT=core` runs it")
     config.addinivalue_line("markers", "everywhere: `make test-clients` runs it with each single variation of README.md")
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
     config.addinivalue_line("markers", "slow: it runs only with CLIENTS_ALL")
