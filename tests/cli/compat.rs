@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use fencedlock::api::{FencedLock, WriteBoundary};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_testkit::stored::{self, assert_none_removed, last_release, versions};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;

@@ -259,7 +259,7 @@ async fn check_conditional_update() {
             "canaryKey": "1",
         });
         let backend = backends
-            .reader(&lab.declare_boundary(name, spec).await.into())
+            .reader(&lab.declare_boundary(name, spec).await)
             .unwrap();
         assert!(backend.activate(&db.grant(9, A), true).await.is_err());
         assert_eq!(
@@ -281,7 +281,7 @@ async fn check_no_backend() {
     let boundary = lab.declare_boundary("mail", spec).await;
     assert!(
         BuiltInBackends::new(lab.admin.clone())
-            .reader(&boundary.into())
+            .reader(&boundary)
             .is_none()
     );
 }

@@ -1,7 +1,9 @@
 //! Redis with a real operator: unmodified applications take a lock with `fencedlock run`, and the server
 //! refuses the former owner.
 
-use fencedlock_core::api::{BoundaryVerdict, Verdict, WriteBoundary};
+use fencedlock_core::api::{
+    BoundaryType, BoundaryVerdict, FencedLockStatus, GuardMode, Verdict, WriteBoundary,
+};
 use fencedlock_lab::{Lab, is_active, lease::acquired_at};
 use fencedlock_test_servers::redis::Server;
 use fencedlock_testkit::eventually;
@@ -63,6 +65,13 @@ async fn declare_redis_lock_with(
         .await
 }
 
+/// Whether the status lists a Redis boundary in mode Enforce.
+pub fn is_enforced_at_redis(status: &FencedLockStatus) -> bool {
+    status.boundaries.iter().any(|boundary| {
+        (boundary.type_, boundary.mode) == (Some(BoundaryType::Redis), Some(GuardMode::Enforce))
+    })
+}
+
 /// A worker's `fencedlock run` stalls, so its Lease expires while its command keeps writing.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
@@ -70,8 +79,7 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
     let server = Server::new();
     let _operator = lab.operator_with_defaults().await;
     declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
-    lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
-        .await;
+    lab.until("a", "its boundary", is_enforced_at_redis).await;
 
     let url = format!("redis://app:unused@127.0.0.1:{}/0", server.port);
     let script = "redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x $0 && \
@@ -252,8 +260,7 @@ mod extended {
         let server = Server::new();
         let _operator = lab.operator_with_defaults().await;
         declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
-        lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
-            .await;
+        lab.until("a", "its boundary", is_enforced_at_redis).await;
         // If the worker is suspended while it is connected, the takeover closes that connection. Only the retry
         // logs in again, and the server counts only refused logins.
         let script = "write() { redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x 1; }

@@ -120,7 +120,7 @@ async fn try_connection(lab: &Lab, spec: &Value) -> String {
     let mut boundary = WriteBoundary::new("db", spec);
     boundary.metadata.namespace = Some(lab.namespace.clone());
     let backend = BuiltInBackends::new(lab.admin.clone())
-        .reader(&boundary.into())
+        .reader(&boundary)
         .unwrap();
     let outcome = backend
         .observe()

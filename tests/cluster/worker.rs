@@ -538,7 +538,7 @@ async fn unchanged_redis_logins_are_named_without_their_secrets() {
         json!({"lockRef": {"name": "a"}, "type": "Redis", "mode": "Enforce", "redis": redis}),
     )
     .await;
-    lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
+    lab.until("a", "its boundary", crate::redis::is_enforced_at_redis)
         .await;
     assert_no_warning(run_to_end(
         &lab,

@@ -269,7 +269,7 @@ impl Fixture {
     /// The backend of the declared boundary in a newly started operator process.
     pub async fn backend(&self, drain: Duration) -> Arc<dyn Backend> {
         self.backends(drain)
-            .reader(&self.lab.boundaries().get(BOUNDARY).await.unwrap().into())
+            .reader(&self.lab.boundaries().get(BOUNDARY).await.unwrap())
             .unwrap()
     }
 

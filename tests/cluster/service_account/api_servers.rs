@@ -116,7 +116,7 @@ async fn a_starting_lagging_or_stopped_server_never_admits_a_second_writer_unnot
     let backend = fixture
         .backends(Duration::ZERO)
         .with_servers(ApiServers::These(servers))
-        .reader(&boundary.into())
+        .reader(&boundary)
         .unwrap();
     let owner_at_second = owner.at(plane, second.port).await;
     fixture.until_admitted(&owner_at_second).await;

@@ -383,7 +383,7 @@ async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
     let boundary = fixture.declare("Enforce", json!({})).await;
     let reason = async |boundary: &WriteBoundary, owner: &Owner| match fixture
         .backends(ENDLESS)
-        .reader(&boundary.clone().into())
+        .reader(boundary)
         .unwrap()
         .activate(owner, true)
         .await

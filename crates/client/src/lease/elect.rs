@@ -50,8 +50,6 @@ pub struct Elector {
     last: Option<Lease>,
     /// Labels to set when creating the Lease.
     labels: Option<BTreeMap<String, String>>,
-    /// Publishes the identity of the other candidate that holds the Lease.
-    rival: Option<watch::Sender<Option<String>>>,
     attempts: watch::Sender<Attempt>,
 }
 
@@ -70,7 +68,6 @@ impl Elector {
             election: Election::new(identity, timing),
             last: None,
             labels: None,
-            rival: None,
             attempts: watch::Sender::new(Attempt::Available),
         }
     }
@@ -83,15 +80,6 @@ impl Elector {
                 OPERATOR_ELECTION_LABEL.to_owned(),
                 "true".to_owned(),
             )])),
-            ..self
-        }
-    }
-
-    /// Publishes the Lease's current holder to `rival` while this candidate waits.
-    #[must_use]
-    pub fn telling(self, rival: watch::Sender<Option<String>>) -> Self {
-        Self {
-            rival: Some(rival),
             ..self
         }
     }
@@ -125,11 +113,6 @@ impl Elector {
             .rival()
             .filter(|_| next == LeaseAction::Wait)
             .map(str::to_owned);
-        if let Some(rival) = &self.rival {
-            rival
-                .send_if_modified(|previous| std::mem::replace(previous, holder.clone()) != holder);
-        }
-
         let is_live = self.election.is_holder_live();
         self.attempts
             .send_replace(holder.map_or(Attempt::Available, |holder| Attempt::Held {

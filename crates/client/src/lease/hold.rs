@@ -91,18 +91,7 @@ impl Lock {
 /// Once `state` is `Granted`, it can only change to `Lost`, which is final. To acquire the lock again, call
 /// this function again with a new identity.
 pub async fn hold(client: Client, lock: Lock, state: watch::Sender<Hold>, stop: CancellationToken) {
-    hold_reporting_holder(client, lock, state, watch::Sender::new(None), stop).await;
-}
-
-/// Like `hold`, and also publishes the Lease's current holder to `rival` while this process waits.
-pub async fn hold_reporting_holder(
-    client: Client,
-    lock: Lock,
-    state: watch::Sender<Hold>,
-    rival: watch::Sender<Option<String>>,
-    stop: CancellationToken,
-) {
-    let elector = lock.elector(&client).telling(rival);
+    let elector = lock.elector(&client);
     let report = move |Progress { hold, .. }| {
         state.send_if_modified(|previous| std::mem::replace(previous, hold.clone()) != hold);
     };

@@ -69,8 +69,14 @@ impl<'a> OwnerRecord<'a> {
         }
     }
 
-    /// The view to compare later Lease events with, after reconciling `reconciled` produced this record. See
-    /// [`Grant::baseline`].
+    /// The view to compare later Lease events with ([`LeaseView::differs_from`]), after reconciling
+    /// `reconciled` produced this record. Rule 4 compares with the recorded term, not with the last renewal.
+    ///
+    /// # Warning
+    /// Comparing with the last renewal misses ownership changes if the client counts its renewals. For
+    /// example: granted at `leaseTransitions` 1, reconciled again at 9, then reacquired at 2 with another
+    /// `acquireTime`.
+    #[must_use]
     pub fn baseline(self, reconciled: &LeaseView) -> LeaseView {
         self.record()
             .map_or_else(|| reconciled.clone(), |record| record.baseline(reconciled))
@@ -121,18 +127,6 @@ impl Grant {
                 ..self.clone()
             },
         }
-    }
-
-    /// The view to compare later Lease events with ([`LeaseView::differs_from`]), after reconciling
-    /// `reconciled` produced this grant. Rule 4 compares with the recorded term, not with the last renewal.
-    ///
-    /// # Warning
-    /// Comparing with the last renewal misses ownership changes if the client counts its renewals. For
-    /// example: granted at `leaseTransitions` 1, reconciled again at 9, then reacquired at 2 with another
-    /// `acquireTime`.
-    #[must_use]
-    pub fn baseline(&self, reconciled: &LeaseView) -> LeaseView {
-        self.record().baseline(reconciled)
     }
 
     /// Whether the Lease has this grant's Lease uid and holder.

@@ -147,7 +147,7 @@ impl TermRecord<'_> {
     }
 
     /// The view to compare later Lease events with, after reconciling `reconciled` produced this record. See
-    /// [`super::grant::Grant::baseline`].
+    /// [`super::recorded::OwnerRecord::baseline`].
     pub fn baseline(&self, reconciled: &LeaseView) -> LeaseView {
         if !self.matches_lease(reconciled) {
             return reconciled.clone();

@@ -1,23 +1,11 @@
 //! How a lock's coordinator works with the capabilities of its boundaries.
 
-use super::{postgres::accepts_tokens, redis::needs_password_hash};
+use super::postgres::accepts_tokens;
 use crate::api::{
     external::ReceiverCheck,
-    fenced_lock::{EpochSource, FencedLockSpec, FencedLockStatus, TokenKind},
-    guard_mode::GuardMode,
+    fenced_lock::{EpochSource, FencedLockSpec, TokenKind},
     write_boundary::WriteBoundarySpec,
 };
-
-impl FencedLockStatus {
-    /// Whether the lock has an enforcing Redis boundary. Its owner then logs in with the password whose hash
-    /// is part of its identity.
-    pub fn is_enforced_at_redis(&self) -> bool {
-        self.boundaries.iter().any(|boundary| {
-            boundary.mode == Some(GuardMode::Enforce)
-                && boundary.type_.is_some_and(needs_password_hash)
-        })
-    }
-}
 
 impl FencedLockSpec {
     /// Whether each guarded database issues the lock's epochs, and keeps a fence per key.

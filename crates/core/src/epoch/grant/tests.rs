@@ -1217,12 +1217,15 @@ fn renewals_are_compared_with_the_recorded_term_and_not_with_the_last_renewal() 
         !reacquired.differs_from(&renewed) && lock.would_change(&reacquired),
         "why the last renewal is the wrong view"
     );
-    assert!(reacquired.differs_from(&grant.baseline(&renewed)));
-    assert!(!renewed.differs_from(&grant.baseline(&renewed)));
+    assert!(reacquired.differs_from(&OwnerRecord::Granted(&grant).baseline(&renewed)));
+    assert!(!renewed.differs_from(&OwnerRecord::Granted(&grant).baseline(&renewed)));
     let other = lease("b", 0, 20);
     let returned = recreated(lease("a", 0, 20));
     assert_eq!(
-        (grant.baseline(&other), grant.baseline(&returned)),
+        (
+            OwnerRecord::Granted(&grant).baseline(&other),
+            OwnerRecord::Granted(&grant).baseline(&returned)
+        ),
         (other, returned),
         "the grant says nothing about another term"
     );
@@ -1234,7 +1237,7 @@ fn renewals_with_unreliable_counter_trigger_no_reconcile() {
     for renewal in 1..5 {
         lock.reconcile(&lease("a", renewal, 10 + i64::from(renewal)));
     }
-    let baseline = lock.grant.as_ref().unwrap().baseline(&lease("a", 4, 14));
+    let baseline = OwnerRecord::Granted(lock.grant.as_ref().unwrap()).baseline(&lease("a", 4, 14));
     assert!(
         !lease("a", 5, 15).differs_from(&baseline)
             && !lease("a", i32::MAX, 16).differs_from(&baseline)
@@ -1388,7 +1391,7 @@ proptest! {
     fn renewals_keep_the_epoch_and_trigger_no_reconcile(counts in any::<bool>(), steps in prop::collection::vec((-3i32..4, -3i64..4), 1..60)) {
         let first = lease("a", 50, 500);
         let mut lock = SimulatedLock::active(5, &first);
-        let baseline = lock.grant.as_ref().unwrap().baseline(&first);
+        let baseline = OwnerRecord::Granted(lock.grant.as_ref().unwrap()).baseline(&first);
         let mut transitions = 50;
         let mut acquired = 500;
         for (counter, time) in steps {
