@@ -176,6 +176,7 @@ test-gitops: ## test the health checks for Argo CD and Flux
 
 test-features: ## run clippy on the Cargo features that users can select alone
 	$(CARGO) clippy --locked --lib --no-default-features --features client -- --deny warnings
+	$(CARGO) clippy --locked --lib --no-default-features --features postgres -- --deny warnings
 	$(CARGO) clippy --locked --lib --no-default-features --features ledger -- --deny warnings
 	$(CARGO) clippy --locked --bins --no-default-features --features audit -- --deny warnings
 
