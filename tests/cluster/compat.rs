@@ -17,7 +17,7 @@ use std::{
 
 use fencedlock_core::api::{BoundaryVerdict, FencedLock, LimitName, Verdict, WriteBoundary};
 use fencedlock_lab::{
-    Lab, RunningOperator, admin,
+    Lab, RunningOperator, admin, is_active,
     lease::acquired_at,
     plane::ControlPlane,
     requests::{JSON, MERGE, Reply, Requester},
@@ -525,6 +525,32 @@ fn recorded_state(lock: &FencedLock) -> Value {
     ])
 }
 
+/// True if the release's PostgreSQL guards differ from those that this version installs.
+fn has_outdated_guards(stored: &StoredVersion) -> bool {
+    ["3840fec", "76ee653", "5c6c9cb", "812825b", "92b3672"].contains(&stored.version.as_str())
+}
+
+/// Waits until the lock `stock`, whose guard the operator may not upgrade, has lost its proof but not its owner.
+async fn assert_manual_guard_is_unproven(lab: &Lab) {
+    lab.until_boundary(
+        "stock-db",
+        "Unproven, with the remedy",
+        |boundary: Option<&WriteBoundary>| {
+            let status = boundary.and_then(|boundary| boundary.status.as_ref());
+            status.is_some_and(|status| {
+                let has_remedy = json!(status).to_string().contains("fencedlock guard print");
+                status.verdict == Some(BoundaryVerdict::Unproven) && has_remedy
+            })
+        },
+    )
+    .await;
+
+    lab.until("stock", "Unproven, with its owner", |status| {
+        status.verdict == Some(Verdict::Unproven) && is_active(status, 2, "web-b")
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
     upgrade(vec![last_release()]).await;
@@ -632,8 +658,12 @@ async fn upgrade(releases: Vec<StoredVersion>) {
         });
 
         cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
-        reapply_manual_guard(&stored, &db).await;
         let operator = cluster.start_operator().await;
+        if has_outdated_guards(&stored) {
+            assert_manual_guard_is_unproven(lab).await;
+            reapply_manual_guard(&stored, &db).await;
+        }
+
         // The database role can write to `reports`, whose guard only observes, and the ServiceAccount to
         // every ConfigMap. Versions with a coverage check declare that.
         let uncovered: &[&str] = match stored.version.as_str() {
