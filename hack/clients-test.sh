@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the worker libraries, their examples and the recipes on real servers: see tests/clients/README.md.
+# Tests the worker libraries and their examples on real servers: see tests/clients/README.md.
 #
 # usage: [FENCEDLOCK=binary] [CLIENTS_ALL=1] [CLIENTS_RELEASE=COMMIT] hack/clients-test.sh [pytest's options]
 set -euo pipefail
@@ -9,6 +9,6 @@ cd "$(dirname "$0")/.."
 hack/setup/build-clients.sh libraries
 FENCEDLOCK=$(realpath "${FENCEDLOCK:-${CARGO_TARGET_DIR:-target}/debug/fencedlock}")
 export FENCEDLOCK
-# The examples and recipes belong to the current version.
-[ -z "${CLIENTS_RELEASE:-}" ] || set -- --ignore tests/clients/test_examples.py --ignore tests/clients/test_recipes.py "$@"
+# The examples belong to the current version.
+[ -z "${CLIENTS_RELEASE:-}" ] || set -- --ignore tests/clients/test_examples.py "$@"
 exec .cache/clients/libraries/python/bin/python -m pytest --quiet --tb=short -p no:cacheprovider tests/clients "$@"

@@ -94,7 +94,7 @@ build_site() {
 
 libraries=.cache/libraries-$(cat hack/clients/libraries/* | sha256sum | cut -c1-16)
 build_libraries() {
-  echo "clients: Django, SQLAlchemy, MySQL drivers, ShedLock, Redisson, HikariCP, node-postgres and ESLint" >&2
+  echo "clients: Django, SQLAlchemy, MySQL drivers, ShedLock, Redisson, HikariCP and ESLint" >&2
   environment "$libraries/python" hack/clients/libraries/requirements.txt
   mvn --quiet --batch-mode --file hack/clients/libraries/pom.xml dependency:copy-dependencies "-DoutputDirectory=$PWD/$libraries/lib" >&2
   cp hack/clients/libraries/{package*.json,eslint.config.mjs} "$libraries"
