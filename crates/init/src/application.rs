@@ -17,7 +17,7 @@ use super::{
     framework::Framework,
     lock::PlannedLock,
     output::GeneratedFiles,
-    rbac, schedule,
+    rbac,
     source::SourceLock,
     tables::{Proposal, propose_for_application, propose_for_transactions},
 };
@@ -68,7 +68,7 @@ pub(crate) fn plan(
         name: &format!("{name}-db"),
         secret: choices.secret.as_deref().unwrap_or(&own_name),
         mode,
-        claim_interval: schedule::expected_claim_interval(&facts.workload),
+        is_scheduled: facts.is_scheduled(),
         proposal: &proposal,
     };
 

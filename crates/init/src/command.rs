@@ -11,7 +11,7 @@ use super::{
     facts::WorkloadFacts,
     lock::{PlannedLock, add_apply_step},
     output::GeneratedFiles,
-    patch, rbac, redis, schedule,
+    patch, rbac, redis,
     tables::{Proposal, propose},
 };
 
@@ -277,12 +277,11 @@ fn plan_boundary(
             .insert(0, format!("WARNING: {}.", describe_rival(other, &proposal)));
     }
 
-    let claim_interval = schedule::expected_claim_interval(&facts.workload);
     let planned = Boundary {
         name,
         secret,
         mode: GuardMode::Observe,
-        claim_interval,
+        is_scheduled: facts.is_scheduled(),
         proposal: &proposal,
     };
 

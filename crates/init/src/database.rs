@@ -2,7 +2,7 @@
 
 use fencedlock_audit::inventory::scaffold_boundary::boundary_head;
 use fencedlock_core::{
-    api::{GuardMode, ShortDuration, WriteBoundary},
+    api::{GuardMode, WriteBoundary},
     util::{
         sql,
         text::{is_dns_subdomain, plural, yaml_quoted},
@@ -41,10 +41,17 @@ pub(crate) struct Boundary<'a> {
     /// The Secret with the operator's URL.
     pub secret: &'a str,
     pub mode: GuardMode,
-    /// The longest expected time between two claims.
-    pub(super) claim_interval: Option<ShortDuration>,
+    /// Whether the workload runs on a schedule, so that claims can be expected at intervals.
+    pub(super) is_scheduled: bool,
     pub(super) proposal: &'a Proposal,
 }
+
+/// The comment that suggests `expectClaimsEvery`.
+const EXPECT_CLAIMS: [&str; 3] = [
+    "  # If every run writes, this line detects a rollback to a version that sends no claim. Set it to the",
+    "  # schedule's longest gap, plus a margin: the lock is Unproven after that long without a claim.",
+    "  # expectClaimsEvery: 30h",
+];
 
 /// Adds the files, notes and first step to `output`. Returns the lines that follow the lock's coordinator.
 pub(crate) fn plan(
@@ -58,7 +65,7 @@ pub(crate) fn plan(
         name: boundary,
         secret,
         mode,
-        claim_interval,
+        is_scheduled,
         proposal,
     } = *boundary;
 
@@ -82,8 +89,8 @@ pub(crate) fn plan(
 
     // Other guards refuse every write of the worker without a claim.
     let admits_unclaimed_writes = proposal.admits_unclaimed_writes(catalogue);
-    if let Some(interval) = claim_interval.filter(|_| admits_unclaimed_writes) {
-        lines.extend(claim_interval_lines(interval));
+    if is_scheduled && admits_unclaimed_writes {
+        lines.extend(EXPECT_CLAIMS.map(str::to_owned));
     }
     if let Some(team) = choices
         .accepted_by
@@ -293,15 +300,6 @@ fn table_line(schema: &str, name: &str, proposal: &Proposal) -> String {
         yaml_quoted(schema),
         yaml_quoted(name)
     )
-}
-
-/// The comment that suggests `expectClaimsEvery`.
-fn claim_interval_lines(interval: ShortDuration) -> [String; 3] {
-    [
-        "  # If every run writes, this line detects a rollback to a version that sends no claim. The lock is then".to_owned(),
-        "  # Unproven after the schedule's longest gap, plus a margin, without a claim.".to_owned(),
-        format!("  # expectClaimsEvery: {interval}"),
-    ]
 }
 
 /// The lines that exempt the database's administrators, if there are any.

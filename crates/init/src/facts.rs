@@ -125,6 +125,12 @@ impl WorkloadFacts {
             .pointer(self.pod_pointer)
             .unwrap_or(&Value::Null)
     }
+
+    /// Whether the workload is a CronJob that is not suspended.
+    pub(super) fn is_scheduled(&self) -> bool {
+        let spec = &self.workload["spec"];
+        spec["schedule"].is_string() && spec["suspend"] != true
+    }
 }
 
 /// The account and the lock that one of the chart's RoleBindings enrols.

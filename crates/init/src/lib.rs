@@ -4,8 +4,8 @@
 //! with [`plan()`], which is pure: it turns those facts and the user's `choices` into the `output`, or into the
 //! next question. `controller` handles a workload that elects a leader. `application` handles a lock in its
 //! code, which `source` finds; `framework` has the lines to add. `command` handles any other workload, with
-//! `patch`. The last two use `rbac` and `database`; `tables` and `exceptions` propose the tables and roles, and
-//! `schedule` how often claims are expected. `grants` and `bypasses` write parts of the checklist. `dialect`
+//! `patch`. The last two use `rbac` and `database`; `tables` and `exceptions` propose the tables and roles.
+//! `grants` and `bypasses` write parts of the checklist. `dialect`
 //! describes each type of SQL database, and `redis` replaces `database` for keys in Redis.
 //!
 //! This crate neither prompts nor prints: the command does that.
@@ -30,7 +30,7 @@ mod patch;
 pub mod plan;
 mod rbac;
 mod redis;
-mod schedule;
+
 pub mod source;
 mod tables;
 #[cfg(test)]
