@@ -58,7 +58,8 @@ pub enum FenceError {
     /// Any other database error.
     #[error(transparent)]
     Database(tokio_postgres::Error),
-    /// The database has no guard, or `FENCEDLOCK_FENCING` is invalid or not allowed there. A retry does not help.
+    /// The database has no guard or an outdated one, or `FENCEDLOCK_FENCING` is invalid or not allowed there. A retry
+    /// does not help.
     #[error("{0}")]
     Configuration(String),
     /// Any other error of the driver that was given to [`Fence::check`].
@@ -156,7 +157,7 @@ impl Fence {
     ///
     /// # Errors
     /// If the lock is held by another worker, or its service or the database fails. Also if the database has no
-    /// guard, or an enforcing one while fencing is off. The lock is then not held.
+    /// guard, an outdated one, or an enforcing one while fencing is off. The lock is then not held.
     pub async fn hold(
         db: &mut Client,
         name: &str,
@@ -180,12 +181,7 @@ impl Fence {
 
             let take_while_held = async {
                 loop {
-                    let parameters: [Parameter<'_>; 3] = [
-                        (&name, Type::TEXT),
-                        (&ticket, Type::INT8),
-                        (&key, Type::TEXT),
-                    ];
-                    if let Some(claim) = take_key(db, &parameters).await? {
+                    if let Some(claim) = take_key(db, name, ticket, key).await? {
                         return Ok(Some(claim));
                     }
                     ticket = read_ticket(db, name).await?;
@@ -411,14 +407,31 @@ async fn read_from_guard(db: &mut Client, statement: &str, name: &str) -> Result
     }
 }
 
-/// Takes a key's fence. Guards of earlier versions have only `take_key`.
+/// Takes a key's fence. Fails if the guard is too old to issue checked claims.
 async fn take_key(
     db: &mut Client,
-    parameters: &[Parameter<'_>],
+    name: &str,
+    ticket: i64,
+    key: &str,
 ) -> Result<Option<String>, FenceError> {
-    match take(db, "select fencedlock.take_checked($1, $2, $3)", parameters).await {
+    let parameters: [Parameter<'_>; 3] = [
+        (&name, Type::TEXT),
+        (&ticket, Type::INT8),
+        (&key, Type::TEXT),
+    ];
+
+    match take(
+        db,
+        "select fencedlock.take_checked($1, $2, $3)",
+        &parameters,
+    )
+    .await
+    {
         Err(FenceError::Database(error)) if error.code() == Some(&SqlState::UNDEFINED_FUNCTION) => {
-            take(db, "select fencedlock.take_key($1, $2, $3)", parameters).await
+            Err(FenceError::Configuration(format!(
+                "the guard for {name} is outdated: upgrade the operator, or apply the output of fencedlock guard \
+                 print if the guard was installed manually"
+            )))
         }
         outcome => outcome,
     }

@@ -129,23 +129,24 @@ async fn a_checked_transaction_of_any_driver_is_refused_when_it_begins() {
 }
 
 #[tokio::test]
-async fn a_guard_without_take_checked_still_fences() {
+async fn a_guard_without_take_checked_is_reported_as_outdated() {
     let world = World::with_keys().await;
     world
         .admin("drop function fencedlock.take_checked, fencedlock.enter")
         .await;
     let mut db = world.worker().await;
-    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
-        .await
-        .unwrap();
-    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
-        .await
-        .unwrap();
-    assert!(matches!(
-        write(&former, &mut db).await,
-        Err(FenceError::LostOwnership(_))
-    ));
-    write(&owner, &mut db).await.unwrap();
+    let mut lock = Scripted::default();
+
+    let result = Fence::hold(&mut db, NAME, "1", &mut lock).await;
+
+    let Err(FenceError::Configuration(message)) = result else {
+        panic!("{result:?}");
+    };
+    assert!(
+        message.contains("upgrade the operator") && message.contains("guard print"),
+        "{message}"
+    );
+    assert_eq!((lock.acquired, lock.released), (1, 1));
 }
 
 #[tokio::test]
