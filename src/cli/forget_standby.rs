@@ -54,11 +54,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
             .iter()
             .map(|name| format!("standby {name:?}"))
             .collect();
-        let names = if names.is_empty() {
-            "its missing standbys".to_owned()
-        } else {
-            names.join(", ")
-        };
+        let names = names.join(", ");
         writeln!(out, "write boundary {:?}: forgot {names}", missing.boundary)?;
     }
     Ok(0)

@@ -1,7 +1,7 @@
 //! Declares the missing standbys of a lock's stores gone, and waits until the operator has forgotten them.
 
 use fencedlock_client::apiserver::error_message;
-use fencedlock_core::api::{FORGET_STANDBY_ANNOTATION, LimitName, WriteBoundary};
+use fencedlock_core::api::{FORGET_STANDBY_ANNOTATION, WriteBoundary};
 use k8s_openapi::jiff::Timestamp;
 use kube::{
     Api, ResourceExt,
@@ -15,7 +15,7 @@ use super::{error::Result, lock::LockHandle};
 /// A boundary whose store misses standbys.
 pub struct MissingStandbys {
     pub boundary: String,
-    /// Empty if the status does not list them, as under an older CRD.
+
     pub names: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ fn missing_standbys(boundary: &WriteBoundary) -> Option<MissingStandbys> {
         .map(str::to_owned)
         .collect();
 
-    (!names.is_empty() || record.is_none() && has_limit(boundary)).then(|| MissingStandbys {
+    (!names.is_empty()).then(|| MissingStandbys {
         boundary: boundary.name_any(),
         names,
     })
@@ -80,19 +80,8 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
     }
 }
 
-/// Whether the operator has carried out the request. Under an older CRD, only the missing limit shows that.
+/// Whether the operator has carried out the request.
 fn has_forgotten(boundary: &WriteBoundary, request: &String) -> bool {
-    let record = boundary
-        .status
-        .as_ref()
-        .and_then(|status| status.replication.as_ref());
-    record.map_or_else(
-        || !has_limit(boundary),
-        |record| record.forget_request.as_ref() == Some(request),
-    )
-}
-
-fn has_limit(boundary: &WriteBoundary) -> bool {
-    let mut limits = boundary.status.iter().flat_map(|status| &status.limits);
-    limits.any(|limit| limit.name == LimitName::FailoverMayForget)
+    let record = boundary.status.as_ref().and_then(|status| status.replication.as_ref());
+    record.is_some_and(|record| record.forget_request.as_ref() == Some(request))
 }

@@ -441,6 +441,8 @@ fn helm_values(entries: &[Entry<'_>]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use fencedlock_core::api::REASON_TO_WRITE;
+    use fencedlock_rules::acceptance::EXPIRY_TO_WRITE;
     use std::process::Command;
 
     use super::*;
@@ -588,12 +590,14 @@ spec:
 
     #[test]
     fn a_new_risk_acceptance_is_complete() {
+        let acceptance = json!({"covers": ["FailoverMayForget"], "acceptedBy": "TODO: the team",
+            "reason": REASON_TO_WRITE, "expires": EXPIRY_TO_WRITE});
+
         let text = render_fixes(
             None,
-            vec![Fix::spec(
-                &json!({"riskAcceptance": {"covers": ["FailoverMayForget"]}}),
-            )],
+            vec![Fix::spec(&json!({"riskAcceptance": acceptance}))],
         );
+
         for expected in [
             "acceptedBy: \"TODO",
             "reason: \"TODO",

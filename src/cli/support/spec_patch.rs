@@ -5,7 +5,7 @@ use fencedlock_core::{
     util::text::{shorten, truncate_to_seconds, yaml_quoted},
 };
 use fencedlock_rules::{
-    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, with_required_fields},
+    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state},
     spec_changes,
 };
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
@@ -20,20 +20,12 @@ const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(90 * 24);
 /// The object with these fixes applied.
 pub(crate) fn with_fixes(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
     let mut changed = object.clone();
-    let accepts_limit = fixes.iter().any(|fix| field(fix) == [ACCEPTANCE]);
-    let boundary = WriteBoundary::deserialize(object).ok();
-    let Some(boundary) = boundary.filter(|_| accepts_limit) else {
-        spec_changes::apply(&mut changed, fixes);
-        return changed;
-    };
+    spec_changes::apply(&mut changed, fixes);
 
-    // The fix of an older operator lists only the limits, and lacks the other fields of an acceptance.
-    let fixes: Vec<_> = fixes
-        .iter()
-        .map(|&fix| with_required_fields(fix.clone(), &boundary.spec))
-        .collect();
-    spec_changes::apply(&mut changed, &fixes.iter().collect::<Vec<_>>());
-    complete_acceptance(&mut changed["spec"][ACCEPTANCE], &boundary.spec, now);
+    let accepts_limit = fixes.iter().any(|fix| field(fix) == [ACCEPTANCE]);
+    if accepts_limit && let Ok(boundary) = WriteBoundary::deserialize(object) {
+        complete_acceptance(&mut changed["spec"][ACCEPTANCE], &boundary.spec, now);
+    }
     changed
 }
 
