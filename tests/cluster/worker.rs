@@ -7,6 +7,7 @@ mod forward_proxy;
 #[allow(dead_code, reason = "its main function only reads the arguments")]
 #[path = "../../examples/clients/rust/worker.rs"]
 mod rust_example;
+mod unknown_values;
 mod waiting;
 
 use std::{

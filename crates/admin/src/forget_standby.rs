@@ -82,6 +82,9 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
 
 /// Whether the operator has carried out the request.
 fn has_forgotten(boundary: &WriteBoundary, request: &String) -> bool {
-    let record = boundary.status.as_ref().and_then(|status| status.replication.as_ref());
+    let record = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.replication.as_ref());
     record.is_some_and(|record| record.forget_request.as_ref() == Some(request))
 }

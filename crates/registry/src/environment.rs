@@ -3,12 +3,12 @@
 use std::ffi::OsString;
 
 use fencedlock_client::{
-    lease::{hold::Lock, redis::Password},
+    lease::{hold::Lock, redis::Password, view::BoundaryEntry},
     random::random_bytes,
 };
 use fencedlock_core::{
     api::{
-        BoundaryType, FencedLock, GuardMode,
+        BoundaryType,
         kinds::{ObserveBehaviour, needs_password_hash},
     },
     epoch::{Epoch, Holder, claim::claim},
@@ -21,7 +21,7 @@ use super::stores::STORES;
 /// The credentials of one worker process, and the types of its lock's boundaries.
 pub struct WorkerEnvironment {
     password: Password,
-    /// The type of each boundary, and whether it enforces.
+    /// The type of each boundary that this version knows, and whether it may enforce.
     boundaries: Vec<(BoundaryType, bool)>,
     delivery: ClaimDelivery,
     /// One folder per grant, so that a former owner's process never reads a later claim.
@@ -30,19 +30,19 @@ pub struct WorkerEnvironment {
 
 impl WorkerEnvironment {
     /// Generates the credentials of a worker. Fails if the random number generator does.
-    pub fn new(lock: &FencedLock, delivery: ClaimDelivery) -> Result<Self, &'static str> {
+    pub fn new(entries: &[BoundaryEntry], delivery: ClaimDelivery) -> Result<Self, &'static str> {
         let password = Password::new(random_bytes()?);
         Ok(Self {
             password,
-            boundaries: boundaries(lock),
+            boundaries: boundaries(entries),
             delivery,
             option_files: Mutex::default(),
         })
     }
 
     /// Takes account of boundaries that changed while the worker waited for the lock.
-    pub fn refresh(&mut self, lock: &FencedLock) {
-        self.boundaries = boundaries(lock);
+    pub fn refresh(&mut self, entries: &[BoundaryEntry]) {
+        self.boundaries = boundaries(entries);
     }
 
     /// A unique holder identity that starts with `name`. It always includes the password's hash, because a
@@ -110,22 +110,19 @@ pub fn startup_warnings(arguments: &[OsString], delivery: ClaimDelivery) -> Vec<
 
 /// Whether a guard in mode Observe has not reached `epoch` yet. No grant waits for it, so it would count the
 /// owner's first writes as stale.
-pub fn has_lagging_observer(lock: &FencedLock, epoch: Epoch) -> bool {
-    lock.status
-        .iter()
-        .flat_map(|status| &status.boundaries)
-        .any(|entry| {
-            entry
-                .type_
-                .is_some_and(|type_| type_.kind().observation == ObserveBehaviour::CountsWrites)
-                && entry.mode == Some(GuardMode::Observe)
-                && entry.fence < Some(epoch)
-        })
+pub fn has_lagging_observer(entries: &[BoundaryEntry], epoch: Epoch) -> bool {
+    entries.iter().any(|entry| {
+        entry
+            .known_type()
+            .is_some_and(|type_| type_.kind().observation == ObserveBehaviour::CountsWrites)
+            && entry.observes()
+            && entry.fence < Some(epoch)
+    })
 }
 
-fn boundaries(lock: &FencedLock) -> Vec<(BoundaryType, bool)> {
-    let entries = lock.status.iter().flat_map(|status| &status.boundaries);
+fn boundaries(entries: &[BoundaryEntry]) -> Vec<(BoundaryType, bool)> {
     entries
-        .filter_map(|entry| Some((entry.type_?, entry.mode == Some(GuardMode::Enforce))))
+        .iter()
+        .filter_map(|entry| Some((entry.known_type()?, entry.may_enforce())))
         .collect()
 }

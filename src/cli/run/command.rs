@@ -11,9 +11,10 @@ use fencedlock_client::lease::{
     acquire::Timing,
     error_message,
     hold::{Hold, LEASE_LOST, Lock, Progress, hold_with},
+    view::LockView,
 };
 use fencedlock_core::{
-    api::{FencedLock, ShortDuration},
+    api::ShortDuration,
     epoch::{Epoch, Holder},
 };
 use fencedlock_registry::environment::{WorkerEnvironment, has_lagging_observer, startup_warnings};
@@ -115,9 +116,9 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
 
     let (client, namespace) = args.cluster.connect().await?;
     let declared = read_lock(&client, &namespace, &args.lock).await?;
-    let mut environment = WorkerEnvironment::new(&declared, args.claim.delivery())
+    let mut environment = WorkerEnvironment::new(declared.boundaries(), args.claim.delivery())
         .map_err(|error| Failure::Other(error.into()))?;
-    let lease = lease_name(declared, args)?;
+    let lease = lease_name(&declared, args)?;
 
     let identity = match &args.identity {
         Some(identity) => environment.explicit_identity(identity),
@@ -182,8 +183,8 @@ fn election_timing(args: &Args) -> Result<Timing, Failure> {
 }
 
 /// The name of the Lease that the lock declares. Fails if the lock has an external coordinator.
-fn lease_name(declared: FencedLock, args: &Args) -> Result<String, Failure> {
-    declared.spec.coordinator.lease.map(|lease| lease.name).ok_or_else(|| {
+fn lease_name(declared: &LockView, args: &Args) -> Result<String, Failure> {
+    declared.lease_name().map(str::to_owned).ok_or_else(|| {
         Failure::Other(format!(
             "FencedLock {:?} has an external coordinator, so there is no Lease to acquire, and nothing \
              would fence the command: use a worker library, or a lock with a Lease and a boundary with tables",
@@ -224,8 +225,8 @@ async fn refresh_boundaries(
     environment: &mut WorkerEnvironment,
 ) {
     while let Ok(latest) = read_lock(client, &lock.namespace, &lock.name).await {
-        environment.refresh(&latest);
-        if !epoch.is_some_and(|epoch| has_lagging_observer(&latest, epoch)) {
+        environment.refresh(latest.boundaries());
+        if !epoch.is_some_and(|epoch| has_lagging_observer(latest.boundaries(), epoch)) {
             return;
         }
         tokio::time::sleep(OBSERVER_POLL).await;
@@ -312,8 +313,8 @@ async fn lost(progress: &mut watch::Receiver<Progress>) -> String {
     }
 }
 
-async fn read_lock(client: &Client, namespace: &str, name: &str) -> Result<FencedLock, Failure> {
-    let response = Api::<FencedLock>::namespaced(client.clone(), namespace)
+async fn read_lock(client: &Client, namespace: &str, name: &str) -> Result<LockView, Failure> {
+    let response = Api::<LockView>::namespaced(client.clone(), namespace)
         .get_opt(name)
         .await;
 

@@ -2,50 +2,59 @@
 
 use fencedlock_client::{
     apiserver,
-    lease::{error_message, hold::Lock},
+    lease::{
+        error_message,
+        hold::Lock,
+        view::{BoundaryView, LockView, OpenEnum},
+    },
 };
-use fencedlock_core::api::{FencedLock, GuardMode, LockClass, WriteBoundary};
+use fencedlock_core::api::LockClass;
 use kube::{Api, Client, ResourceExt, api::ListParams};
+
+/// The reason why a command may not run without an epoch.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum EpochRequired {
+    #[error("the FencedLock cannot be read: {}", error_message(.0))]
+    LockUnreadable(Box<kube::Error>),
+    #[error("WriteBoundaries cannot be listed: {}", error_message(.0))]
+    BoundariesUnreadable(Box<kube::Error>),
+    #[error("WriteBoundary {0:?} enforces the lock")]
+    Enforced(String),
+    #[error("WriteBoundary {0:?} is missing, and its guard may still enforce")]
+    BoundaryMissing(String),
+    #[error("the guard of WriteBoundary {0:?} may still enforce")]
+    StillEnforced(String),
+    #[error("the lock is CorrectnessCritical and has no WriteBoundary with mode Observe")]
+    NothingObserves,
+}
 
 /// Succeeds if the lock is efficiency-only or only observes. Reads the specs, because the status is stale
 /// while the operator is down.
-pub(super) async fn check(client: &Client, lock: &Lock) -> Result<(), String> {
-    let declared = Api::<FencedLock>::namespaced(client.clone(), &lock.namespace)
+pub(super) async fn check(client: &Client, lock: &Lock) -> Result<(), EpochRequired> {
+    let declared = Api::<LockView>::namespaced(client.clone(), &lock.namespace)
         .get(&lock.name)
-        .await;
-    let declared = declared
-        .map_err(|error| format!("the FencedLock cannot be read: {}", error_message(&error)))?;
-    if declared.spec.class == LockClass::EfficiencyOnly {
+        .await
+        .map_err(|error| EpochRequired::LockUnreadable(error.into()))?;
+    if declared.spec.class == OpenEnum::Known(LockClass::EfficiencyOnly) {
         return Ok(());
     }
 
     let api = Api::namespaced(client.clone(), &lock.namespace);
     let boundaries = apiserver::list_all(&api, ListParams::default())
         .await
-        .map_err(|error| {
-            format!(
-                "WriteBoundaries cannot be listed: {}",
-                error_message(&error)
-            )
-        })?;
+        .map_err(|error| EpochRequired::BoundariesUnreadable(error.into()))?;
     only_observes(&declared, &boundaries)
 }
 
 /// Succeeds if a guard of the lock observes, and none may still enforce. `all` has the namespace's boundaries.
-fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String> {
+fn only_observes(lock: &LockView, all: &[BoundaryView]) -> Result<(), EpochRequired> {
     let boundaries: Vec<_> = all
         .iter()
-        .filter(|boundary| boundary.spec.lock_ref.name == lock.name_any())
+        .filter(|boundary| boundary.lock_name() == lock.name_any())
         .collect();
 
-    if let Some(boundary) = boundaries
-        .iter()
-        .find(|boundary| boundary.spec.type_.kind().can_refuse && !boundary.spec.observes())
-    {
-        return Err(format!(
-            "WriteBoundary {:?} enforces the lock",
-            boundary.name_any()
-        ));
+    if let Some(boundary) = boundaries.iter().find(|boundary| boundary.may_enforce()) {
+        return Err(EpochRequired::Enforced(boundary.name_any()));
     }
 
     if let Some(name) = lock.spec.write_boundaries.iter().find(|name| {
@@ -53,28 +62,16 @@ fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String>
             .iter()
             .any(|boundary| boundary.name_any() == **name)
     }) {
-        return Err(format!(
-            "WriteBoundary {name:?} is missing, and its guard may still enforce"
-        ));
+        return Err(EpochRequired::BoundaryMissing(name.clone()));
     }
 
     // A guard keeps enforcing until the operator has applied `mode: Observe`.
-    if let Some(entry) = lock
-        .status
-        .iter()
-        .flat_map(|status| &status.boundaries)
-        .find(|entry| entry.mode == Some(GuardMode::Enforce))
-    {
-        return Err(format!(
-            "the guard of WriteBoundary {:?} may still enforce",
-            entry.name
-        ));
+    if let Some(entry) = lock.boundaries().iter().find(|entry| entry.may_enforce()) {
+        return Err(EpochRequired::StillEnforced(entry.name.clone()));
     }
 
-    if !boundaries.iter().any(|boundary| boundary.spec.observes()) {
-        return Err(
-            "the lock is CorrectnessCritical and has no WriteBoundary with mode Observe".into(),
-        );
+    if !boundaries.iter().any(|boundary| boundary.observes()) {
+        return Err(EpochRequired::NothingObserves);
     }
     Ok(())
 }

@@ -2,18 +2,16 @@
 //! (docs/development/design.md, Grants). Does no I/O.
 
 use fencedlock_core::{
-    api::{FencedLockStatus, OwnerGrant, Verdict},
-    epoch::{
-        Epoch,
-        recorded::{GrantState, OwnerRecord},
-        term::LeaseView,
-    },
+    api::{OwnerGrant, Verdict},
+    epoch::{Epoch, recorded::GrantState, term::LeaseView},
     util::text::{printable, shorten},
 };
 
+use super::view::{OpenEnum::Known, StatusView};
+
 /// The state of an owner's grant, according to the lock's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GrantStatus {
+pub(super) enum GrantStatus {
     /// There is no epoch for this acquisition yet.
     Waiting,
     /// The epoch of this acquisition: the work may begin.
@@ -26,8 +24,8 @@ pub enum GrantStatus {
 ///
 /// `held` is the Lease as the owner wrote it, and `own_epoch` is the epoch that it already uses, if any. The
 /// epoch is read once per acquisition: a worker that read it again could adopt its successor's.
-pub fn grant_status(
-    status: &FencedLockStatus,
+pub(super) fn grant_status(
+    status: &StatusView,
     held: &LeaseView,
     own_epoch: Option<Epoch>,
 ) -> GrantStatus {
@@ -38,40 +36,28 @@ pub fn grant_status(
         };
     }
 
-    match status.recorded() {
-        Some(OwnerRecord::Granted(grant))
-            if grant.state == GrantState::Active
-                && grant
-                    .term
-                    .matches_written_lease(grant.holder.as_str(), held) =>
-        {
+    match (&status.grant, &status.revoked) {
+        (Some(grant), _) if grant.state == Known(GrantState::Active) && grant.is_for(held) => {
             GrantStatus::Granted(grant.epoch)
         }
         // A term that was revoked before it was used never gets an epoch.
-        Some(OwnerRecord::Revoked(revoked))
-            if revoked
-                .term
-                .matches_written_lease(revoked.holder.as_str(), held) =>
-        {
-            GrantStatus::Passed(revoked.epoch)
-        }
+        (None, Some(revoked)) if revoked.is_for(held) => GrantStatus::Passed(revoked.epoch),
         _ => GrantStatus::Waiting,
     }
 }
 
 /// Whether the status is the operator's answer to this acquisition, and not left over from an earlier one.
-pub(super) fn reflects_acquisition(status: &FencedLockStatus, held: &LeaseView) -> bool {
-    let has_grant = status.grant.as_ref().is_some_and(|grant| {
-        grant
-            .term
-            .matches_written_lease(grant.holder.as_str(), held)
-    });
+pub(super) fn reflects_acquisition(status: &StatusView, held: &LeaseView) -> bool {
+    let has_grant = status
+        .grant
+        .as_ref()
+        .is_some_and(|grant| grant.is_for(held));
 
     // Before an epoch is minted, only `status.owner` names the holder, in shortened form.
     let waiting = status
         .owner
         .as_ref()
-        .filter(|owner| status.grant.is_none() && owner.grant != OwnerGrant::Revoked);
+        .filter(|owner| status.grant.is_none() && owner.grant != Known(OwnerGrant::Revoked));
     let is_named = match (
         waiting.and_then(|owner| owner.holder.as_ref()),
         &held.holder,
@@ -82,7 +68,7 @@ pub(super) fn reflects_acquisition(status: &FencedLockStatus, held: &LeaseView) 
         _ => false,
     };
 
-    has_grant || is_named || status.verdict == Some(Verdict::Invalid)
+    has_grant || is_named || status.verdict == Some(Known(Verdict::Invalid))
 }
 
 #[cfg(test)]
@@ -91,7 +77,7 @@ mod tests {
 
     use super::*;
 
-    fn status(epoch: u64, state: &str, holder: &str, transitions: i32) -> FencedLockStatus {
+    fn status(epoch: u64, state: &str, holder: &str, transitions: i32) -> StatusView {
         serde_json::from_value(
             json!({"epoch": epoch, "grant": {"epoch": epoch, "holder": holder, "state": state,
                 "since": "2027-01-15T08:00:00Z",
@@ -120,9 +106,11 @@ mod tests {
         );
         for (status, held) in [
             (status(7, "Pending", "a", 3), held("a", 3)),
+            (status(7, "Future", "a", 3), held("a", 3)),
+            (status(7, "active", "a", 3), held("a", 3)),
             (status(7, "Active", "b", 3), held("a", 3)),
             (status(7, "Active", "a", 2), held("a", 3)),
-            (FencedLockStatus::default(), held("a", 3)),
+            (StatusView::default(), held("a", 3)),
         ] {
             assert_eq!(grant_status(&status, &held, None), GrantStatus::Waiting);
         }
@@ -140,6 +128,20 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_revocation_ends_its_term_in_any_state() {
+        for state in ["Pending", "Active", "Future"] {
+            let mut status = status(8, state, "a", 3);
+            status.revoked = status.grant.take();
+
+            assert_eq!(
+                grant_status(&status, &held("a", 3), None),
+                GrantStatus::Passed(Epoch::new(8).unwrap()),
+                "{state}"
+            );
+        }
+    }
+
     /// A grant that is delivered late, after its successor's, is known to be stale before it is used.
     #[test]
     fn later_epoch_ends_the_grant_and_is_never_adopted() {
@@ -153,7 +155,7 @@ mod tests {
             GrantStatus::Passed(Epoch::new(8).unwrap())
         );
         assert_eq!(
-            grant_status(&FencedLockStatus::default(), &held("a", 3), own_epoch),
+            grant_status(&StatusView::default(), &held("a", 3), own_epoch),
             GrantStatus::Granted(Epoch::new(7).unwrap()),
             "an empty status does not end the grant"
         );

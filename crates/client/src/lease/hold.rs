@@ -1,10 +1,7 @@
 //! Acquires and renews a lock's Lease, and tracks the epoch (fencing token) granted to that acquisition.
 
 use fencedlock_core::{
-    api::{
-        FencedLock, FencedLockStatus,
-        conditions::{find, lock::EPOCH_ACTIVE, reason},
-    },
+    api::conditions::{find, lock::EPOCH_ACTIVE, reason},
     epoch::{Epoch, term::LeaseView},
 };
 use futures::StreamExt;
@@ -19,6 +16,7 @@ use super::{
     acquire::Timing,
     elect::{self, Elector},
     grant::{GrantStatus, grant_status, reflects_acquisition},
+    view::{LockView, StatusView},
 };
 use crate::apiserver::WATCH_SECONDS;
 
@@ -133,7 +131,7 @@ async fn watch_grant(
     mut held: watch::Receiver<Option<LeaseView>>,
     report: impl Fn(Progress),
 ) {
-    let api = Api::<FencedLock>::namespaced(client, &lock.namespace);
+    let api = Api::<LockView>::namespaced(client, &lock.namespace);
     let config = watcher::Config::default()
         .fields(&format!("metadata.name={}", lock.name))
         .timeout(WATCH_SECONDS);
@@ -147,7 +145,7 @@ async fn watch_grant(
 
     let mut listed = None;
     let mut own_epoch = None::<Epoch>;
-    let mut latest = None::<FencedLock>;
+    let mut latest = None::<LockView>;
     let mut last_error = String::new();
 
     loop {
@@ -188,7 +186,7 @@ async fn watch_grant(
 /// `own_epoch`.
 fn decide(
     held: Option<&LeaseView>,
-    lock: Option<&FencedLock>,
+    lock: Option<&LockView>,
     own_epoch: &mut Option<Epoch>,
 ) -> Progress {
     let Some(held) = held else {
@@ -200,9 +198,7 @@ fn decide(
         .into();
     };
 
-    let status = lock
-        .and_then(|lock| lock.status.clone())
-        .unwrap_or_default();
+    let status = lock.and_then(LockView::status).cloned().unwrap_or_default();
     match grant_status(&status, held, *own_epoch) {
         GrantStatus::Waiting if lock.is_none() => {
             Hold::Waiting("the FencedLock has not been read, or was deleted".into()).into()
@@ -217,7 +213,7 @@ fn decide(
 }
 
 /// Explains a missing epoch. A status from before this acquisition is never given as the cause.
-fn waiting_progress(status: &FencedLockStatus, held: &LeaseView) -> Progress {
+fn waiting_progress(status: &StatusView, held: &LeaseView) -> Progress {
     let message = match find(&status.conditions, EPOCH_ACTIVE) {
         Some(condition) if reflects_acquisition(status, held) => {
             return Hold::Waiting(condition.message.clone()).into();
@@ -243,7 +239,30 @@ fn waiting_progress(status: &FencedLockStatus, held: &LeaseView) -> Progress {
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::api::coordination::v1::Lease;
+    use serde_json::json;
+
     use super::*;
+
+    #[test]
+    fn unknown_descriptive_values_and_fields_do_not_delay_a_grant() {
+        let lock: LockView = serde_json::from_value(json!({
+            "metadata": {"name": "a"},
+            "spec": {"class": "Future", "contract": "Future", "replay": "Future", "rollout": "Future", "future": 1,
+                "coordinator": {"lease": {"name": "a", "identity": "Future"}}},
+            "status": {"verdict": "Future", "fenced": "Future", "future": {}, "epoch": 7,
+                "owner": {"grant": "Future"},
+                "boundaries": [{"name": "b", "type": "Future", "mode": "Future", "verdict": "Future"}],
+                "grant": {"epoch": 7, "holder": "a", "state": "Active", "term": {"leaseUid": "u", "future": 1}}},
+        }))
+        .unwrap();
+        let lease = json!({"metadata": {"uid": "u"}, "spec": {"holderIdentity": "a"}});
+        let held = LeaseView::from(serde_json::from_value::<Lease>(lease).unwrap());
+
+        let progress = decide(Some(&held), Some(&lock), &mut None);
+
+        assert_eq!(progress.hold, Hold::Granted(Epoch::new(7).unwrap()));
+    }
 
     #[test]
     fn losing_the_lease_after_a_grant_loses_the_lock() {

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, time::Duration};
 
 use fencedlock_admin::{Candidate, LockHandle};
-use fencedlock_client::lease::acquire::Timing;
+use fencedlock_client::lease::{acquire::Timing, view::BoundaryEntry};
 use fencedlock_core::{
     api::FencedLock,
     epoch::{Epoch, Holder},
@@ -63,7 +63,13 @@ impl<'a> Lease<'a> {
     }
 
     fn compete_for(&self, ordinal: &str, duration: Duration) -> Result<Owner, String> {
-        let environment = WorkerEnvironment::new(self.lock, ClaimDelivery::Standard)?;
+        let statuses = self
+            .lock
+            .status
+            .iter()
+            .flat_map(|status| &status.boundaries);
+        let boundaries: Vec<_> = statuses.map(BoundaryEntry::from).collect();
+        let environment = WorkerEnvironment::new(&boundaries, ClaimDelivery::Standard)?;
         let identity = environment.identity(&format!("fencedlock-drill-{ordinal}"));
         let timing = Timing::new(duration, duration.mul_f64(0.7), self.duration.mul_f64(0.1))
             .map_err(|error| format!("--lease-duration: {error}"))?;
