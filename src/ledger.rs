@@ -47,6 +47,7 @@ pub mod client {
     //! ```
 
     pub use fencedlock_client::ledger::client::{
-        Attempt, Effect, Key, Ledger, LedgerError, NextAction, Outcome, Performed, WorkItem,
+        Attempt, Effect, Key, Ledger, LedgerError, NextAction, Outcome, Performed, UnknownEffect,
+        WorkItem,
     };
 }

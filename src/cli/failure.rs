@@ -23,6 +23,18 @@ pub(super) enum Failure {
     #[cfg(feature = "operator")]
     #[error(transparent)]
     Admin(#[from] fencedlock_admin::AdminError),
+    /// A drill of a lock that cannot be carried out.
+    #[cfg(feature = "operator")]
+    #[error(transparent)]
+    Drill(#[from] fencedlock_drill::lock::DrillError),
+    /// A part of the installation cannot be read.
+    #[cfg(feature = "operator")]
+    #[error(transparent)]
+    Read(#[from] super::support::read_error::ReadError),
+    /// No identity or password can be generated.
+    #[cfg(feature = "operator")]
+    #[error(transparent)]
+    Random(#[from] fencedlock_client::random::RandomError),
     /// `fencedlock init` cannot write its files.
     #[cfg(feature = "operator")]
     #[error("{}", fencedlock_core::util::text::printable(&.0.to_string()))]
@@ -43,12 +55,21 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
         .build()?)
 }
 
+/// An invalid `--reason` value.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReasonError {
+    #[error("must not be blank")]
+    Blank,
+    #[error("has {0} characters, at most 1024 are accepted")]
+    TooLong(usize),
+}
+
 /// Parses a `--reason` value: 1 to 1024 characters after trimming.
-pub(super) fn parse_reason(text: &str) -> Result<String, String> {
+pub(super) fn parse_reason(text: &str) -> Result<String, ReasonError> {
     let text = text.trim();
     match text.chars().count() {
-        0 => Err("must not be blank".into()),
+        0 => Err(ReasonError::Blank),
         1..=1024 => Ok(text.to_owned()),
-        count => Err(format!("has {count} characters, at most 1024 are accepted")),
+        count => Err(ReasonError::TooLong(count)),
     }
 }

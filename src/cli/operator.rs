@@ -151,8 +151,7 @@ async fn check(args: &Args, settings: Settings) -> Result<u8, Failure> {
 }
 
 fn election(namespace: String, name: String) -> Result<Election, Failure> {
-    let identity = unique_identity(&fencedlock_operator::replica_name())
-        .map_err(|error| Failure::Other(error.into()))?;
+    let identity = unique_identity(&fencedlock_operator::replica_name())?;
     Ok(Election {
         namespace,
         name,

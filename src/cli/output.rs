@@ -16,20 +16,29 @@ pub(crate) struct Output<Format> {
     pub(crate) file: Option<PathBuf>,
 }
 
-impl<Format: FromStr<Err = String>> FromStr for Output<Format> {
-    type Err = String;
+/// An invalid value of `--output`.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum OutputError<FormatError> {
+    #[error("{0}")]
+    Format(FormatError),
+    #[error("the file name is empty")]
+    EmptyFileName,
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl<Format: FromStr> FromStr for Output<Format> {
+    type Err = OutputError<Format::Err>;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (format, file) = text.split_once('=').map_or((text, None), |(format, file)| {
             (format, Some(PathBuf::from(file)))
         });
-        let format = format.parse()?;
+        let format = format.parse().map_err(OutputError::Format)?;
 
         if file
             .as_ref()
             .is_some_and(|file| file.as_os_str().is_empty())
         {
-            return Err("the file name is empty".into());
+            return Err(OutputError::EmptyFileName);
         }
         Ok(Self { format, file })
     }

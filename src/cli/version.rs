@@ -30,7 +30,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     }
 
     let (client, _) = cluster::connect(args.context.as_ref(), None).await?;
-    let mut running = heartbeats::read(&client).await.map_err(Failure::Other)?;
+    let mut running = heartbeats::read(&client).await?;
     running.retain(|operator| {
         operator.expired_at.is_none()
             && heartbeats::concerns(

@@ -14,6 +14,19 @@ use tokio_util::sync::CancellationToken;
 
 use super::lock::LockHandle;
 
+/// The reason why a candidate has no epoch.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum NoEpoch {
+    #[error("another worker holds the Lease, or this account may not write it: stop the writers")]
+    Contending,
+    /// It holds the Lease, and waits for this reason.
+    #[error("{0}")]
+    Waiting(String),
+    /// It has lost the lock, for this reason.
+    #[error("{0}")]
+    Lost(String),
+}
+
 /// A candidate that competes for a lock until it is released.
 pub struct Candidate {
     pub lock: Lock,
@@ -52,20 +65,17 @@ impl Candidate {
     }
 
     /// Returns the active epoch, or the reason why there is none.
-    pub fn epoch(&self) -> Result<Epoch, String> {
+    pub fn epoch(&self) -> Result<Epoch, NoEpoch> {
         match &*self.state.borrow() {
             Hold::Granted(epoch) => Ok(*epoch),
-            Hold::Waiting(reason) | Hold::Lost(reason) => Err(reason.clone()),
-            Hold::Contending => Err(
-                "another worker holds the Lease, or this account may not write it: stop \
-                                     the writers"
-                    .into(),
-            ),
+            Hold::Contending => Err(NoEpoch::Contending),
+            Hold::Waiting(reason) => Err(NoEpoch::Waiting(reason.clone())),
+            Hold::Lost(reason) => Err(NoEpoch::Lost(reason.clone())),
         }
     }
 
     /// Like [`Self::epoch`], after waiting up to `timeout` for a grant.
-    pub async fn wait_for_epoch(&mut self, timeout: Duration) -> Result<Epoch, String> {
+    pub async fn wait_for_epoch(&mut self, timeout: Duration) -> Result<Epoch, NoEpoch> {
         let is_decided = |hold: &Hold| matches!(hold, Hold::Granted(_) | Hold::Lost(_));
         drop(tokio::time::timeout(timeout, self.state.wait_for(is_decided)).await);
         self.epoch()

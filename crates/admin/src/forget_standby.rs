@@ -1,6 +1,6 @@
 //! Declares the missing standbys of a lock's stores gone, and waits until the operator has forgotten them.
 
-use fencedlock_client::apiserver::error_message;
+use fencedlock_client::apiserver::RequestError;
 use fencedlock_core::api::{FORGET_STANDBY_ANNOTATION, WriteBoundary};
 use k8s_openapi::jiff::Timestamp;
 use kube::{
@@ -10,7 +10,10 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{error::Result, lock::LockHandle};
+use super::{
+    error::{Result, StepError},
+    lock::LockHandle,
+};
 
 /// A boundary whose store misses standbys.
 pub struct MissingStandbys {
@@ -48,14 +51,13 @@ fn missing_standbys(boundary: &WriteBoundary) -> Option<MissingStandbys> {
 /// Has the operator forget the missing standbys of one boundary.
 pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
     let api = Api::<WriteBoundary>::namespaced(handle.client.clone(), &handle.namespace);
-    let failed = |cause: String| handle.error(format!("write boundary {boundary:?}: {cause}"));
 
     let request = Timestamp::now().to_string();
     let patch =
         Patch::Merge(json!({"metadata": {"annotations": {FORGET_STANDBY_ANNOTATION: request}}}));
     api.patch(boundary, &PatchParams::default(), &patch)
         .await
-        .map_err(|error| failed(error_message(&error)))?;
+        .map_err(|error| handle.boundary_error(boundary, RequestError::from(error)))?;
 
     let is_done = |boundary: Option<&WriteBoundary>| {
         boundary.is_none_or(|boundary| has_forgotten(boundary, &request))
@@ -68,15 +70,8 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
     .await
     {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(error)) => Err(failed(format!(
-            "the watch failed: {error}. {}",
-            handle.follow_up_hint()
-        ))),
-        Err(_) => Err(failed(format!(
-            "no confirmation within {} (is the operator running, and are the CRDs current?). {}",
-            handle.timeout,
-            handle.follow_up_hint()
-        ))),
+        Ok(Err(error)) => Err(handle.boundary_error(boundary, error)),
+        Err(_) => Err(handle.boundary_error(boundary, StepError::NotConfirmed(handle.timeout))),
     }
 }
 

@@ -14,6 +14,6 @@ pub mod recover;
 pub mod reset_counts;
 pub mod revoke;
 
-pub use candidate::Candidate;
-pub use error::AdminError;
+pub use candidate::{Candidate, NoEpoch};
+pub use error::{AdminError, LockName, StepError};
 pub use lock::{LockHandle, get_lock};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use fencedlock_client::apiserver;
+use fencedlock_client::apiserver::RequestError;
 use fencedlock_core::{
     api::{
         FencedLock, FencedLockStatus, ShortDuration, WriteBoundary,
@@ -22,7 +22,7 @@ use kube::{
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::error::{AdminError, Result};
+use super::error::{AdminError, LockName, Result, StepError};
 
 /// The maximum number of attempts to patch a lock when writes conflict.
 pub(super) const MAX_ATTEMPTS: usize = 8;
@@ -39,20 +39,17 @@ where
         + DeserializeOwned
         + fmt::Debug,
 {
-    let label = format!("FencedLock {namespace}/{name}");
+    let label = LockName {
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    };
     match Api::<K>::namespaced(client.clone(), namespace)
         .get_opt(name)
         .await
     {
         Ok(Some(lock)) => Ok(lock),
-        Ok(None) => Err(AdminError(format!(
-            "{label} was not found. List the locks with kubectl get fencedlocks -n {namespace}. If it was \
-             deleted, fencedlock audit --cluster shows whether a guard still refuses writes"
-        ))),
-        Err(error) => Err(AdminError(format!(
-            "{label}: {}",
-            apiserver::error_message(&error)
-        ))),
+        Ok(None) => Err(AdminError::LockNotFound(label)),
+        Err(error) => Err(label.error(RequestError::from(error))),
     }
 }
 
@@ -78,7 +75,7 @@ pub(super) enum FenceWait {
 
 impl fmt::Display for LockHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "FencedLock {}/{}", self.namespace, self.name)
+        self.lock_name().fmt(f)
     }
 }
 
@@ -107,11 +104,10 @@ impl LockHandle {
     pub async fn list_boundaries(&self) -> Result<Vec<WriteBoundary>> {
         let api = Api::<WriteBoundary>::namespaced(self.client.clone(), &self.namespace);
         let all = api.list(&ListParams::default()).await.map_err(|error| {
-            let error = apiserver::error_message(&error);
-            AdminError(format!(
-                "WriteBoundaries in namespace {:?}: {error}",
-                self.namespace
-            ))
+            AdminError::BoundariesUnreadable {
+                namespace: self.namespace.clone(),
+                error: error.into(),
+            }
         })?;
 
         Ok(all
@@ -132,28 +128,23 @@ impl LockHandle {
             .collect()
     }
 
-    /// Builds an error that starts with the lock's name.
-    pub fn error(&self, message: impl fmt::Display) -> AdminError {
-        AdminError(format!("{self}: {message}"))
+    pub fn lock_name(&self) -> LockName {
+        LockName {
+            namespace: self.namespace.clone(),
+            name: self.name.clone(),
+        }
     }
 
-    pub(super) fn too_many_conflicts(&self) -> AdminError {
-        self.error(format!(
-            "the request conflicted with other writes {MAX_ATTEMPTS} times, and nothing was changed: \
-             try again"
-        ))
+    pub(super) fn error(&self, cause: impl Into<StepError>) -> AdminError {
+        self.lock_name().error(cause)
     }
 
-    pub(super) fn deleted(&self) -> AdminError {
-        self.error("the lock was deleted or recreated during the request: run this command again")
-    }
-
-    /// The next step after a wait for the operator has failed.
-    pub(super) fn follow_up_hint(&self) -> String {
-        format!(
-            "The operator still carries out the request: follow it with fencedlock status {} -n {}",
-            self.name, self.namespace
-        )
+    pub(super) fn boundary_error(&self, boundary: &str, cause: impl Into<StepError>) -> AdminError {
+        AdminError::BoundaryStep {
+            lock: self.lock_name(),
+            boundary: boundary.to_owned(),
+            cause: Box::new(cause.into()),
+        }
     }
 
     /// Applies a merge patch by compare-and-swap. Returns `None` if the lock has changed since `read`.
@@ -170,7 +161,7 @@ impl LockHandle {
         {
             Ok(lock) => Ok(Some(lock)),
             Err(kube::Error::Api(status)) if status.code == 409 => Ok(None),
-            Err(error) => Err(self.error(apiserver::error_message(&error))),
+            Err(error) => Err(self.error(RequestError::from(error))),
         }
     }
 
@@ -188,11 +179,8 @@ impl LockHandle {
         .await
         {
             Ok(Ok(Some(lock))) => Ok(Some(lock)),
-            Ok(Ok(None)) => Err(self.deleted()),
-            Ok(Err(error)) => Err(self.error(format!(
-                "the watch failed: {error}. {}",
-                self.follow_up_hint()
-            ))),
+            Ok(Ok(None)) => Err(self.error(StepError::LockDeleted)),
+            Ok(Err(error)) => Err(self.error(error)),
             Err(_) => Ok(None),
         }
     }
@@ -210,13 +198,8 @@ impl LockHandle {
 
         match self.wait_until(self.timeout.get(), is_observed).await? {
             Some(lock) if lock.uid() == patched.uid() => Ok(lock),
-            Some(_) => Err(self.deleted()),
-            None => Err(self.error(format!(
-                "the new floor was not observed within {}: is the operator running, and does it watch this \
-                 namespace? {}, then run this command again",
-                self.timeout,
-                self.follow_up_hint()
-            ))),
+            Some(_) => Err(self.error(StepError::LockDeleted)),
+            None => Err(self.error(StepError::FloorNotObserved(self.timeout))),
         }
     }
 

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 use super::{
     candidate::Candidate,
-    error::{AdminError, Result},
+    error::{AdminError, Result, StepError},
     examinations::examine,
     lock::{FenceWait, LockHandle, MAX_ATTEMPTS, epoch_message},
     revoke::{floor_patch, revocation_patch},
@@ -149,11 +149,9 @@ pub async fn recoverable_locks(client: &Client, namespace: &str) -> Result<Vec<S
     let api = Api::<FencedLock>::namespaced(client.clone(), namespace);
     let locks = apiserver::list_all(&api, ListParams::default())
         .await
-        .map_err(|error| {
-            AdminError(format!(
-                "the locks in namespace {namespace:?} cannot be listed: {}",
-                apiserver::error_message(&error)
-            ))
+        .map_err(|error| AdminError::LocksUnreadable {
+            namespace: namespace.to_owned(),
+            error: error.into(),
         })?;
 
     Ok(locks
@@ -201,7 +199,7 @@ pub async fn request<E: From<AdminError>>(
         }
         previous = Some(proposal);
     }
-    Err(handle.too_many_conflicts().into())
+    Err(handle.error(StepError::Conflicts).into())
 }
 
 /// Reads every record of the lock's epochs, and plans the recovery. Reuses the fences of `previous` if no epoch
@@ -282,9 +280,7 @@ fn choose_method(
     let method = match (lease, status.recorded()) {
         (None, _) if fences.iter().any(|fence| fence.uses_floor) => RecoveryMethod::CloseFences,
         (None, _) => {
-            return Err(AdminError(format!(
-                "{handle} has an external coordinator and gets no epochs, so there is nothing to recover"
-            )));
+            return Err(AdminError::NothingToRecover(handle.lock_name()));
         }
         (_, Some(OwnerRecord::Granted(grant))) => RecoveryMethod::Revoke(Box::new(grant.clone())),
         (_, Some(OwnerRecord::Revoked(revoked))) if !revoked.ended => {
@@ -309,21 +305,20 @@ async fn read_reservation(handle: &LockHandle) -> Result<Option<Reservation>> {
         name,
         ..
     } = handle;
-    let stored =
-        reservation::find(client, namespace, name)
-            .await
-            .map_err(|(config_map, error)| {
-                let error = apiserver::error_message(&error);
-                AdminError(format!(
-                    "ConfigMap {config_map:?} in namespace {namespace:?}: {error}"
-                ))
-            })?;
+    let stored = reservation::find(client, namespace, name)
+        .await
+        .map_err(|(name, error)| AdminError::ReservationUnreadable {
+            namespace: namespace.clone(),
+            name,
+            error: error.into(),
+        })?;
 
-    stored.reservation(name).map_err(|error| {
-        AdminError(format!(
-            "namespace {namespace:?}: {error}: correct it to a number above every epoch that was used"
-        ))
-    })
+    stored
+        .reservation(name)
+        .map_err(|error| AdminError::ReservationInvalid {
+            namespace: namespace.clone(),
+            error,
+        })
 }
 
 /// Waits until the operator has applied the request. Returns the lock, and the epoch that every fence should
@@ -377,17 +372,20 @@ pub async fn wait(handle: &LockHandle, request: &RecoveryRequest) -> Result<(Fen
     }
 
     match result? {
-        FenceWait::Finished(lock) if is_recreated(&lock) => Err(handle.deleted()),
+        FenceWait::Finished(lock) if is_recreated(&lock) => {
+            Err(handle.error(StepError::LockDeleted))
+        }
         FenceWait::Finished(lock) => {
             let epoch = latest_epoch(&lock).unwrap_or(Epoch::FIRST);
             Ok((*lock, epoch))
         }
-        FenceWait::TimedOut { waited, status } => Err(handle.error(format!(
-            "after {waited:?} some boundary may still admit a former owner: {} (is the operator running, \
-             and is every boundary reachable?). {}, then run this command again",
-            candidate_problem.unwrap_or_else(|| epoch_message(&status.unwrap_or_default())),
-            handle.follow_up_hint()
-        ))),
+        FenceWait::TimedOut { waited, status } => {
+            let reason = match candidate_problem {
+                Some(problem) => problem.to_string(),
+                None => epoch_message(&status.unwrap_or_default()),
+            };
+            Err(handle.error(StepError::RecoveryTimedOut { waited, reason }))
+        }
     }
 }
 
@@ -412,8 +410,7 @@ async fn revoke_own_grant(handle: &LockHandle, candidate: &Candidate) -> Result<
         }
     }
 
-    Err(handle
-        .error("the revocation repeatedly conflicted with other writes: run this command again"))
+    Err(handle.error(StepError::RevocationConflicts))
 }
 
 /// Starts a candidate for the Lease, under a new identity.

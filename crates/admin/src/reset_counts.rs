@@ -1,6 +1,6 @@
 //! Has the operator leave the writes that were counted so far out of `status.observed`, and waits for the result.
 
-use fencedlock_client::apiserver::error_message;
+use fencedlock_client::apiserver::RequestError;
 use fencedlock_core::api::WriteBoundary;
 use fencedlock_rules::{
     counts_reset::{COUNTS_RESET_ANNOTATION, CountsReset},
@@ -12,7 +12,11 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{error::Result, examinations::examine_one, lock::LockHandle};
+use super::{
+    error::{Result, StepError},
+    examinations::examine_one,
+    lock::LockHandle,
+};
 
 /// Lists the lock's boundaries that count writes in mode Observe.
 pub async fn find(handle: &LockHandle) -> Result<Vec<WriteBoundary>> {
@@ -33,13 +37,8 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
     // The status may lack the writes of the last minute.
     let counted = examined(handle, boundary).await?;
 
-    let failed = |cause: String| handle.error(format!("write boundary {name:?}: {cause}"));
-    let reset = CountsReset::after_drill(&counted).ok_or_else(|| {
-        failed(format!(
-            "its counts could not be read. {}",
-            handle.follow_up_hint()
-        ))
-    })?;
+    let reset = CountsReset::after_drill(&counted)
+        .ok_or_else(|| handle.boundary_error(&name, StepError::CountsUnreadable))?;
 
     let patch = Patch::Merge(
         json!({"metadata": {"annotations": {COUNTS_RESET_ANNOTATION: reset.to_string()}}}),
@@ -48,7 +47,8 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
         .boundaries()
         .patch(&name, &PatchParams::default(), &patch)
         .await;
-    let patched = patched.map_err(|error| failed(error_message(&error)))?;
+    let patched =
+        patched.map_err(|error| handle.boundary_error(&name, RequestError::from(error)))?;
 
     examined(handle, patched).await?;
     Ok(counted
@@ -61,9 +61,9 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
 async fn examined(handle: &LockHandle, boundary: WriteBoundary) -> Result<WriteBoundary> {
     let result = Box::pin(examine_one(handle, boundary.name_any(), Some(boundary))).await;
     let cause = match (result.answer, result.found) {
-        (ExaminationResult::None(cause), _) => cause,
+        (ExaminationResult::None(cause), _) => StepError::NoProof(cause),
         (_, Some(boundary)) => return Ok(boundary),
-        (_, None) => "it was deleted".to_owned(),
+        (_, None) => StepError::BoundaryDeleted,
     };
-    Err(handle.error(format!("write boundary {:?}: {cause}", result.name)))
+    Err(handle.boundary_error(&result.name, cause))
 }

@@ -11,12 +11,11 @@ use fencedlock_core::{
         recorded::{Grant, GrantState},
         revoke::Revocation,
     },
-    util::text::quote_holder,
 };
 use serde_json::{Value, json};
 
 use super::{
-    error::Result,
+    error::{Result, StepError},
     examinations::examine,
     lock::{FenceWait, LockHandle, MAX_ATTEMPTS, epoch_message},
 };
@@ -88,21 +87,17 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
                 };
                 (request, json!({"revoke": revocation_patch(grant, reason)}))
             } else {
-                return Err(handle.error(format!(
-                    "there is nothing to revoke, because no owner has an epoch: {}",
-                    epoch_message(&status)
-                )));
+                return Err(handle.error(StepError::NoOwner(epoch_message(&status))));
             };
 
         // A healthy worker may have taken over since the first attempt.
         let holder = &request.revocation.holder;
         let intended: &String = first_holder.get_or_insert_with(|| holder.clone());
         if intended != holder {
-            return Err(handle.error(format!(
-                "the term of {} has ended: {} owns the lock now. Nothing was revoked",
-                quote_holder(intended),
-                quote_holder(holder)
-            )));
+            return Err(handle.error(StepError::OwnerChanged {
+                intended: intended.clone(),
+                current: holder.clone(),
+            }));
         }
 
         if handle
@@ -113,7 +108,7 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
             return Ok(request);
         }
     }
-    Err(handle.too_many_conflicts())
+    Err(handle.error(StepError::Conflicts))
 }
 
 /// Waits until the fences have moved to the revocation's epoch, or to a successor's.
@@ -126,31 +121,31 @@ pub async fn wait(handle: &LockHandle, request: &RevocationRequest) -> Result<Re
     {
         FenceWait::Finished(lock) => *lock,
         FenceWait::TimedOut { waited, status } => {
-            return Err(handle.error(format!(
-                "not fenced everywhere after {waited:?}: {}. {}",
-                timeout_cause(status.as_deref()),
-                handle.follow_up_hint()
-            )));
+            return Err(handle.error(StepError::RevocationTimedOut {
+                waited,
+                reason: timeout_cause(status.as_deref()),
+            }));
         }
     };
 
     let status = lock.status.clone().unwrap_or_default();
     match (status.revoked, status.grant) {
-        (Some(revoked), _) => Ok(RevocationOutcome { lock, epoch: revoked.epoch, successor: None }),
-        (None, Some(grant)) if grant.holder.as_str() == request.revocation.holder => {
-            Err(handle.error(format!(
-                "{} got epoch {} meanwhile, in a new term or because the lock was recreated: revoke again",
-                quote_holder(grant.holder.as_str()),
-                grant.epoch
-            )))
-        }
-        (None, Some(grant)) => {
-            Ok(RevocationOutcome { lock, epoch: grant.epoch, successor: Some(grant.holder) })
-        }
-        (None, None) => Err(handle.error(
-            "the owner released the lock before its term was revoked. Its in-flight writes are accepted \
-             until another owner acquires the lock",
-        )),
+        (Some(revoked), _) => Ok(RevocationOutcome {
+            lock,
+            epoch: revoked.epoch,
+            successor: None,
+        }),
+        (None, Some(grant)) if grant.holder.as_str() == request.revocation.holder => Err(handle
+            .error(StepError::GrantedAgain {
+                holder: grant.holder,
+                epoch: grant.epoch,
+            })),
+        (None, Some(grant)) => Ok(RevocationOutcome {
+            lock,
+            epoch: grant.epoch,
+            successor: Some(grant.holder),
+        }),
+        (None, None) => Err(handle.error(StepError::Released)),
     }
 }
 
@@ -194,9 +189,7 @@ pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<Fenc
         })
         .filter(is_taken)
         .max_by_key(|fence| fence.epoch)
-        .ok_or_else(|| {
-            handle.error("there is nothing to revoke, because no worker has taken a fence")
-        })
+        .ok_or_else(|| handle.error(StepError::NoFenceTaken))
 }
 
 /// Returns the highest epoch that any database of the lock has issued. It is read now, because a new floor
@@ -232,7 +225,7 @@ pub async fn raise_floor(
             });
         }
     }
-    Err(handle.too_many_conflicts())
+    Err(handle.error(StepError::Conflicts))
 }
 
 /// The merge patch value for `spec.revoke` that revokes a grant.

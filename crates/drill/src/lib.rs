@@ -14,4 +14,4 @@ pub mod stall;
 pub use data::{DataResult, DataTest};
 pub use inconclusive::{Inconclusive, Reason};
 pub use relay::{Route, RouteError};
-pub use setup::{Grants, Setup};
+pub use setup::{GrantError, Grants, Setup};

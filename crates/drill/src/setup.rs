@@ -2,6 +2,9 @@
 
 use std::{ffi::OsString, time::Duration};
 
+use fencedlock_admin::NoEpoch;
+use fencedlock_client::{lease::acquire::TimingError, random::RandomError};
+use fencedlock_core::epoch::HolderError;
 use fencedlock_store::worker_command::WorkerCommand;
 use futures::future::LocalBoxFuture;
 
@@ -25,13 +28,26 @@ pub struct Setup {
     pub timeout: Duration,
 }
 
+/// The reason why the drill could not acquire the lock for a copy of the worker.
+#[derive(Debug, thiserror::Error)]
+pub enum GrantError {
+    #[error("{identity:?} got no epoch: {reason}")]
+    NoEpoch { identity: String, reason: NoEpoch },
+    #[error("--lease-duration: {0}")]
+    Timing(#[from] TimingError),
+    #[error(transparent)]
+    Identity(#[from] HolderError),
+    #[error(transparent)]
+    Random(#[from] RandomError),
+}
+
 /// Acquires the lock on behalf of a worker that does not do so itself.
 pub trait Grants {
     /// Ends the current ownership, begins the next, and adds its claim to the command.
     fn next<'a>(
         &'a mut self,
         command: &'a [OsString],
-    ) -> LocalBoxFuture<'a, Result<WorkerCommand, String>>;
+    ) -> LocalBoxFuture<'a, Result<WorkerCommand, GrantError>>;
 }
 
 /// The command with the claim of a new term, or the unchanged command if it takes its lock itself.
@@ -43,7 +59,7 @@ pub(crate) async fn with_claim(
         Some(grants) => grants
             .next(arguments)
             .await
-            .map_err(|problem| Inconclusive::new(Reason::NoTakeover, problem)),
+            .map_err(|error| Inconclusive::new(Reason::NoTakeover, error.to_string())),
         None => Ok(WorkerCommand {
             arguments: arguments.to_vec(),
             ..WorkerCommand::default()

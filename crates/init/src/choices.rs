@@ -22,6 +22,23 @@ pub(super) const KINDS: [(&str, &str, &str); 5] = [
     ("DaemonSet", "apps/v1", "ds"),
 ];
 
+/// An invalid value of a flag, or an invalid answer to its question.
+#[derive(Debug, thiserror::Error)]
+pub enum ChoiceError {
+    #[error("an answer is required")]
+    Empty,
+    #[error("use KIND/NAME, such as cronjob/report")]
+    NoKind,
+    #[error("the kind must be one of {}", KINDS.map(|kind| kind.0).join(", "))]
+    UnknownKind,
+    #[error("{0:?} is not a valid name")]
+    InvalidName(String),
+    #[error("use NAME or NAMESPACE/NAME, with only a-z, 0-9, '-' and '.'")]
+    InvalidNamespacedName,
+    #[error("use CorrectnessCritical or EfficiencyOnly")]
+    UnknownClass,
+}
+
 /// A workload as kubectl names it: `cronjob/report`.
 #[derive(Clone, Debug)]
 pub struct WorkloadRef {
@@ -31,12 +48,10 @@ pub struct WorkloadRef {
 }
 
 impl FromStr for WorkloadRef {
-    type Err = String;
+    type Err = ChoiceError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (kind, name) = text
-            .split_once('/')
-            .ok_or("use KIND/NAME, such as cronjob/report")?;
+    fn from_str(text: &str) -> Result<Self, ChoiceError> {
+        let (kind, name) = text.split_once('/').ok_or(ChoiceError::NoKind)?;
         let given = kind
             .split('.')
             .next()
@@ -46,15 +61,13 @@ impl FromStr for WorkloadRef {
         let is_given = |(kind, _, short): &(&str, &str, &str)| {
             given == *short || given.trim_end_matches('s').eq_ignore_ascii_case(kind)
         };
-        let (kind, api_version, _) = KINDS.into_iter().find(is_given).ok_or_else(|| {
-            format!(
-                "the kind must be one of {}",
-                KINDS.map(|kind| kind.0).join(", ")
-            )
-        })?;
+        let (kind, api_version, _) = KINDS
+            .into_iter()
+            .find(is_given)
+            .ok_or(ChoiceError::UnknownKind)?;
 
         if !is_dns_subdomain(name) {
-            return Err(format!("{name:?} is not a valid name"));
+            return Err(ChoiceError::InvalidName(name.to_owned()));
         }
         Ok(Self {
             kind,
@@ -85,14 +98,14 @@ impl NamespacedName {
 }
 
 impl FromStr for NamespacedName {
-    type Err = String;
+    type Err = ChoiceError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, ChoiceError> {
         let (namespace, name) = text
             .split_once('/')
             .map_or((None, text), |(first, name)| (Some(first), name));
         if !is_dns_subdomain(name) || !namespace.is_none_or(is_dns_label) {
-            return Err("use NAME or NAMESPACE/NAME, with only a-z, 0-9, '-' and '.'".to_owned());
+            return Err(ChoiceError::InvalidNamespacedName);
         }
         Ok(Self {
             namespace: namespace.map(str::to_owned),
@@ -101,11 +114,11 @@ impl FromStr for NamespacedName {
     }
 }
 
-pub fn parse_class(text: &str) -> Result<LockClass, String> {
+pub fn parse_class(text: &str) -> Result<LockClass, ChoiceError> {
     [LockClass::CorrectnessCritical, LockClass::EfficiencyOnly]
         .into_iter()
         .find(|class| format!("{class:?}").eq_ignore_ascii_case(text))
-        .ok_or_else(|| "use CorrectnessCritical or EfficiencyOnly".to_owned())
+        .ok_or(ChoiceError::UnknownClass)
 }
 
 /// The SQL databases for which a boundary can be generated.
@@ -180,9 +193,9 @@ pub struct Choices {
 
 impl Choices {
     /// Records the answer to a question, as if it were the flag's value.
-    pub fn answer(&mut self, flag: Flag, text: &str) -> Result<(), String> {
+    pub fn answer(&mut self, flag: Flag, text: &str) -> Result<(), ChoiceError> {
         if text.is_empty() {
-            return Err("an answer is required".to_owned());
+            return Err(ChoiceError::Empty);
         }
 
         let value = Some(text.to_owned());

@@ -36,7 +36,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
-pub use choices::{Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class};
+pub use choices::{ChoiceError, Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class};
 pub use error::InitError;
 pub use facts::WorkloadFacts;
 pub use missing::missing_flags;

@@ -447,7 +447,7 @@ impl Redis {
         Primary { server, names, .. }: &Primary,
     ) -> Result<(Option<activate::UserRules>, ProbeResults), RedisFailure> {
         let secret = fencedlock_client::random::random_bytes::<32>()
-            .map_err(|reason| RedisFailure::refused(reason.to_owned()))?;
+            .map_err(|error| RedisFailure::refused(error.to_string()))?;
         let mut canary = RedisCanary::new(
             server,
             names,

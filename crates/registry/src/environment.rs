@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use fencedlock_client::{
     lease::{hold::Lock, redis::Password, view::BoundaryEntry},
-    random::random_bytes,
+    random::{RandomError, random_bytes},
 };
 use fencedlock_core::{
     api::{
@@ -30,7 +30,7 @@ pub struct WorkerEnvironment {
 
 impl WorkerEnvironment {
     /// Generates the credentials of a worker. Fails if the random number generator does.
-    pub fn new(entries: &[BoundaryEntry], delivery: ClaimDelivery) -> Result<Self, &'static str> {
+    pub fn new(entries: &[BoundaryEntry], delivery: ClaimDelivery) -> Result<Self, RandomError> {
         let password = Password::new(random_bytes()?);
         Ok(Self {
             password,

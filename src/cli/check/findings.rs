@@ -1,20 +1,20 @@
 //! Decides what is wrong with an installation. Pure.
 
-use crate::cli::support::heartbeats::Heartbeat;
+use crate::cli::support::{heartbeats::Heartbeat, read_error::ReadError};
 
 const CLIENT_VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// What was read from the cluster. Each `Err` says why something could not be read.
 pub(super) struct CheckInput {
     pub(super) crds: Vec<Crd>,
-    pub(super) heartbeats: Result<Vec<Heartbeat>, String>,
-    pub(super) releases: Result<Vec<InstalledOperator>, String>,
+    pub(super) heartbeats: Result<Vec<Heartbeat>, ReadError>,
+    pub(super) releases: Result<Vec<InstalledOperator>, ReadError>,
 }
 
 pub(super) struct Crd {
     pub(super) name: String,
     /// The fields and rules of this version that it lacks. `None` if it is not installed.
-    pub(super) lacks: Result<Option<Vec<String>>, String>,
+    pub(super) lacks: Result<Option<Vec<String>>, ReadError>,
 }
 
 /// An operator that the chart installed.
@@ -31,9 +31,9 @@ pub(super) struct InstalledOperator {
     pub(super) runs_without_heartbeat: bool,
     pub(super) is_scaled_to_zero: bool,
     pub(super) account: String,
-    pub(super) missing_permissions: Result<Vec<String>, String>,
+    pub(super) missing_permissions: Result<Vec<String>, ReadError>,
     pub(super) policy_count: usize,
-    pub(super) policy_faults: Result<Vec<String>, String>,
+    pub(super) policy_faults: Result<Vec<String>, ReadError>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,10 +82,10 @@ pub(super) fn evaluate(facts: &CheckInput) -> Vec<CheckResult> {
             findings.extend(without_release(heartbeats, facts));
         }
         Ok(_) => {}
-        Err(cause) => findings.push(CheckOutcome::Unknown.of("Operator", cause)),
+        Err(cause) => findings.push(CheckOutcome::Unknown.of("Operator", cause.to_string())),
     }
     if let Err(cause) = &facts.releases {
-        findings.push(CheckOutcome::Unknown.of("Deployment", cause));
+        findings.push(CheckOutcome::Unknown.of("Deployment", cause.to_string()));
     }
 
     for release in releases {
@@ -112,7 +112,7 @@ fn crd(Crd { name, lacks }: &Crd) -> CheckResult {
             ..CheckOutcome::Fault.of("CRD", format!("{name} is older than this client: {fix}"))
         },
         Ok(None) => CheckOutcome::Fault.of("CRD", format!("{name} is not installed: {fix}")),
-        Err(cause) => CheckOutcome::Unknown.of("CRD", cause),
+        Err(cause) => CheckOutcome::Unknown.of("CRD", cause.to_string()),
     }
 }
 
@@ -230,7 +230,7 @@ fn permissions(release: &InstalledOperator) -> CheckResult {
 /// The result of a test that lists faults: the message `passed` if there are none, and otherwise `failed`.
 fn from_faults(
     subject: &'static str,
-    faults: Result<&Vec<String>, &String>,
+    faults: Result<&Vec<String>, &ReadError>,
     passed: String,
     failed: String,
 ) -> CheckResult {
@@ -240,15 +240,19 @@ fn from_faults(
             details: faults.clone(),
             ..CheckOutcome::Fault.of(subject, failed)
         },
-        Err(cause) => CheckOutcome::Unknown.of(subject, cause),
+        Err(cause) => CheckOutcome::Unknown.of(subject, cause.to_string()),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use k8s_openapi::jiff::Timestamp;
 
     use super::*;
+
+    const UNREAD: ReadError = ReadError::TimedOut(Duration::ZERO);
 
     fn healthy() -> CheckInput {
         let heartbeat = Heartbeat {
@@ -302,7 +306,7 @@ mod tests {
                 |f| f.crds[0].lacks = Ok(Some(vec![".spec.new".into()])),
                 "FAULT CRD",
             ),
-            (|f| f.crds[0].lacks = Err("forbidden".into()), "unknown CRD"),
+            (|f| f.crds[0].lacks = Err(UNREAD), "unknown CRD"),
             (
                 |f| heartbeat(f).expired_at = Some(Timestamp::MIN),
                 "FAULT Operator",
@@ -317,10 +321,7 @@ mod tests {
                 |f| heartbeat(f).version = Some("0.0.1".into()),
                 "warning Version",
             ),
-            (
-                |f| f.heartbeats = Err("forbidden".into()),
-                "unknown Operator",
-            ),
+            (|f| f.heartbeats = Err(UNREAD), "unknown Operator"),
             (
                 |f| release(f).policy_faults = Ok(vec!["missing".into()]),
                 "FAULT Policies",
@@ -330,14 +331,11 @@ mod tests {
                 "FAULT Permissions",
             ),
             (
-                |f| release(f).missing_permissions = Err("forbidden".into()),
+                |f| release(f).missing_permissions = Err(UNREAD),
                 "unknown Permissions",
             ),
             (|f| f.releases = Ok(vec![]), "warning Deployment"),
-            (
-                |f| f.releases = Err("forbidden".into()),
-                "unknown Deployment",
-            ),
+            (|f| f.releases = Err(UNREAD), "unknown Deployment"),
             (
                 |f| (f.releases, f.heartbeats) = (Ok(vec![]), Ok(vec![])),
                 "FAULT Operator",

@@ -23,6 +23,7 @@ use crate::cli::{
     support::{
         heartbeats,
         heartbeats::{concerns, namespace_list},
+        read_error::ReadError,
     },
 };
 
@@ -65,7 +66,7 @@ async fn crds(client: &Client) -> Result<Vec<Crd>, Failure> {
             served.map(|served| served.map(|served| crd_drift::missing(&expected, &served)));
         crds.push(Crd {
             name,
-            lacks: lacks.map_err(|error| apiserver::error_message(&error)),
+            lacks: lacks.map_err(ReadError::from),
         });
     }
     Ok(crds)
@@ -75,7 +76,7 @@ async fn crds(client: &Client) -> Result<Vec<Crd>, Failure> {
 async fn releases(
     client: &Client,
     selected: Option<&String>,
-) -> Result<Vec<InstalledOperator>, String> {
+) -> Result<Vec<InstalledOperator>, ReadError> {
     let mut releases = Vec::new();
     for deployment in &deployments(client).await? {
         let home = deployment.namespace().unwrap_or_default();
@@ -91,7 +92,7 @@ async fn releases(
 pub(in crate::cli) async fn operator_of(
     client: &Client,
     namespace: &str,
-) -> Result<Option<(String, String)>, String> {
+) -> Result<Option<(String, String)>, ReadError> {
     let serving = deployments(client).await?.into_iter().find(|deployment| {
         let served = served_namespaces(deployment);
         served.is_empty() || served.iter().any(|name| name == namespace)
@@ -108,17 +109,12 @@ fn served_namespaces(deployment: &Deployment) -> Vec<String> {
     namespace_list(variable(deployment, "FENCEDLOCK_NAMESPACES").unwrap_or_default())
 }
 
-async fn deployments(client: &Client) -> Result<Vec<Deployment>, String> {
+async fn deployments(client: &Client) -> Result<Vec<Deployment>, ReadError> {
     let params = ListParams::default().labels(DEPLOYMENT_SELECTOR);
     let deployments = Api::<Deployment>::all(client.clone())
         .list(&params)
         .await
-        .map_err(|error| {
-            format!(
-                "the operator's Deployment cannot be read: {}",
-                apiserver::error_message(&error)
-            )
-        })?;
+        .map_err(|error| ReadError::Deployments(error.into()))?;
     Ok(deployments.items)
 }
 
@@ -164,7 +160,7 @@ async fn release(
 
     let policy_faults = match &policies {
         Some(policies) => policy_faults(client, policies).await,
-        None => Err("this chart does not record its admission policies: upgrade it".to_owned()),
+        None => Err(ReadError::PoliciesNotRecorded),
     };
 
     InstalledOperator {
@@ -179,7 +175,7 @@ async fn release(
         runs_without_heartbeat: runs_without_heartbeat(deployment),
         is_scaled_to_zero: deployment.spec.as_ref().and_then(|spec| spec.replicas) == Some(0),
         account: account.to_owned(),
-        missing_permissions: missing_permissions.map_err(|error| apiserver::error_message(&error)),
+        missing_permissions: missing_permissions.map_err(ReadError::from),
         policy_count: policies.map_or(0, |policies| policies.len()),
         policy_faults,
     }
@@ -198,7 +194,7 @@ fn variable<'a>(deployment: &'a Deployment, name: &str) -> Option<&'a str> {
 }
 
 /// Describes each policy or binding that is missing, and a guard of Kubernetes objects that refuses nothing.
-async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>, String> {
+async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>, ReadError> {
     let mut faults = Vec::new();
     for (kind, name) in policies.iter().filter_map(|policy| policy.split_once('/')) {
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(
@@ -206,13 +202,9 @@ async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>
             "v1",
             kind,
         ));
-        match Api::<DynamicObject>::all_with(client.clone(), &resource)
-            .get_metadata_opt(name)
-            .await
-        {
-            Ok(Some(_)) => {}
-            Ok(None) => faults.push(format!("{kind} {name:?} is missing")),
-            Err(error) => return Err(apiserver::error_message(&error)),
+        let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
+        if api.get_metadata_opt(name).await?.is_none() {
+            faults.push(format!("{kind} {name:?} is missing"));
         }
     }
 
@@ -229,7 +221,7 @@ async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>
                     "a binding of the policy fencedlock-guard no longer denies writes".to_owned(),
                 );
             }
-            Some(GuardState::Unchecked(cause)) => return Err(cause),
+            Some(GuardState::Unchecked(cause)) => return Err(ReadError::GuardUnchecked(cause)),
             Some(GuardState::InForce) | None => {}
         }
     }

@@ -99,7 +99,9 @@ fn read_objects(paths: &[String]) -> Result<Vec<Manifest>, Failure> {
                     }
                     // The parser's message may quote a Secret.
                     Parsed::Problem(line, _) => {
-                        errors.push(format!("{file}:{line} is not valid YAML: correct it"));
+                        errors.push(Failure::Other(format!(
+                            "{file}:{line} is not valid YAML: correct it"
+                        )));
                     }
                 }
             }
@@ -107,23 +109,23 @@ fn read_objects(paths: &[String]) -> Result<Vec<Manifest>, Failure> {
     })?;
 
     if let Some(error) = errors.into_iter().next() {
-        return Err(Failure::Other(error));
+        return Err(error);
     }
     Ok(found)
 }
 
 /// Returns the file and the YAML documents of a chunk. Fails if the chunk is unreadable or needs rendering.
-fn parse_chunk(chunk: Chunk) -> Result<(Arc<str>, Vec<Parsed>), String> {
+fn parse_chunk(chunk: Chunk) -> Result<(Arc<str>, Vec<Parsed>), Failure> {
     match &chunk.content {
         ChunkContent::Document(text) if !chunk.origin.is_patch => {
             Ok((chunk.file.clone(), manifests::parse(text, chunk.line)))
         }
-        ChunkContent::Chart(_) | ChunkContent::Kustomization(_) => Err(format!(
+        ChunkContent::Chart(_) | ChunkContent::Kustomization(_) => Err(Failure::Other(format!(
             "{} must be rendered: pipe the output of helm template or kustomize build to --filename -",
             chunk.file
-        )),
+        ))),
         ChunkContent::Unreadable(cause) | ChunkContent::TooLarge(_, cause) => {
-            Err(format!("{}: {cause}", chunk.file))
+            Err(Failure::Other(format!("{}: {cause}", chunk.file)))
         }
         _ => Ok((chunk.file, Vec::new())),
     }

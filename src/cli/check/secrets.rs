@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, future, str::FromStr};
 
-use fencedlock_client::apiserver;
 use fencedlock_core::api::{WriteBoundarySpec, subject::Subject};
 use fencedlock_operator::preflight;
 use fencedlock_rules::rbac::{RbacPermission, allows};
@@ -19,6 +18,7 @@ use kube::{Api, Client, api::PostParams, client::Body};
 use serde_json::json;
 
 use super::manifests::Manifest;
+use crate::cli::support::read_error::ReadError;
 
 /// The value of `--address`.
 #[derive(Clone, Debug)]
@@ -77,7 +77,7 @@ impl Secrets<'_> {
     }
 
     /// Reads a Secret from the manifests, or else from the cluster.
-    async fn read(&self, name: &str) -> Result<Option<Secret>, String> {
+    async fn read(&self, name: &str) -> Result<Option<Secret>, ReadError> {
         let Some(manifest) = self
             .declared("Secret")
             .find(|manifest| manifest.name() == name)
@@ -85,17 +85,15 @@ impl Secrets<'_> {
             let secret = Api::namespaced(self.client.clone(), self.namespace)
                 .get_opt(name)
                 .await;
-            return secret.map_err(|error| {
-                format!(
-                    "Secret {name:?} cannot be read: {}",
-                    apiserver::error_message(&error)
-                )
+            return secret.map_err(|error| ReadError::Secret {
+                name: name.to_owned(),
+                error: error.into(),
             });
         };
 
-        let mut secret: Secret = manifest
-            .parse()
-            .ok_or_else(|| format!("{} is not a valid Secret", manifest.place))?;
+        let mut secret: Secret = manifest.parse().ok_or_else(|| ReadError::InvalidSecret {
+            place: manifest.place.clone(),
+        })?;
         let texts = secret.string_data.take().into_iter().flatten();
         secret
             .data
@@ -135,7 +133,7 @@ impl Secrets<'_> {
         &self,
         names: &[&str],
         address: Option<&Address>,
-    ) -> Result<Client, String> {
+    ) -> Result<Client, ReadError> {
         let mut bodies = BTreeMap::new();
         for name in names {
             let Some(mut secret) = self.read(name).await? else {
@@ -163,7 +161,7 @@ impl Secrets<'_> {
         &self,
         (home, account): (&str, &str),
         name: &str,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, ReadError> {
         let permission = RbacPermission::new(&["get"], "", "secrets")
             .within(self.namespace)
             .named(name);
@@ -185,11 +183,9 @@ impl Secrets<'_> {
         let answer = Api::namespaced(self.client.clone(), self.namespace)
             .create(&PostParams::default(), &review)
             .await;
-        let answer = answer.map_err(|error| {
-            format!(
-                "it is unknown whether the operator may read Secret {name:?}: {}",
-                apiserver::error_message(&error)
-            )
+        let answer = answer.map_err(|error| ReadError::SecretAccess {
+            name: name.to_owned(),
+            error: error.into(),
         })?;
         Ok(answer.status.is_some_and(|status| status.allowed))
     }
@@ -322,8 +318,11 @@ mod tests {
                 namespace: "n",
             };
             assert_eq!(
-                secrets.are_readable_by(("home", "operator"), "db").await,
-                Ok(expected),
+                secrets
+                    .are_readable_by(("home", "operator"), "db")
+                    .await
+                    .unwrap(),
+                expected,
                 "{kind} {name}"
             );
         }

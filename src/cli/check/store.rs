@@ -21,6 +21,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::secrets::{Address, Secrets};
+use crate::cli::support::read_error::ReadError;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -31,7 +32,7 @@ pub(super) struct Stores<'a> {
     /// The namespace and name of the operator's ServiceAccount.
     pub(super) operator: (&'a str, &'a str),
     /// Why `operator` is only a guess, if the installation could not be read.
-    pub(super) operator_error: Option<&'a str>,
+    pub(super) operator_error: Option<&'a ReadError>,
     /// The backends of the guards in the API server, with a client that only reads.
     pub(super) cluster: BuiltInBackends,
     /// The stores that were read. The key consists of the boundary and its lock's spec, so a store is read again only
@@ -111,7 +112,7 @@ impl Stores<'_> {
                     );
                     reading.faults.push((SetupFault::SecretForbidden, message));
                 }
-                Err(cause) => omitted.unknown.push(cause),
+                Err(cause) => omitted.unknown.push(cause.to_string()),
             }
             break;
         }
@@ -135,7 +136,7 @@ impl Stores<'_> {
         let backends = match self.secrets.client_for(names, self.address).await {
             Ok(client) => BuiltInBackends::new(client),
             Err(cause) => {
-                omitted.unknown.push(cause);
+                omitted.unknown.push(cause.to_string());
                 return;
             }
         };
@@ -170,10 +171,10 @@ impl Stores<'_> {
         &self,
         boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
-    ) -> Result<ClusterDiagnosis, String> {
+    ) -> Result<ClusterDiagnosis, ReadError> {
         // With a wrong guess, the policies would seem altered, and the real operator would be a bypass.
         if let Some(cause) = self.operator_error {
-            return Err(format!("{cause}. Name its ServiceAccount with --operator"));
+            return Err(ReadError::OperatorUnknown(Box::new(cause.clone())));
         }
 
         let (home, account) = self.operator;
@@ -201,12 +202,11 @@ impl Stores<'_> {
         let diagnosis = backend
             .as_ref()
             .and_then(|backend| backend.diagnose_cluster(request));
-        let diagnosis =
-            diagnosis.ok_or_else(|| "its spec has no section for its type".to_owned())?;
+        let diagnosis = diagnosis.ok_or(ReadError::NoSection)?;
 
         tokio::time::timeout(TIMEOUT, diagnosis)
             .await
-            .map_err(|_| format!("no response within {TIMEOUT:?}"))
+            .map_err(|_| ReadError::TimedOut(TIMEOUT))
     }
 
     /// Points a `spec.connection` that has a host at `--address`. A URL is changed in its Secret.

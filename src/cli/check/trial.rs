@@ -29,7 +29,10 @@ use super::{
 };
 use crate::cli::{
     failure::Failure,
-    support::fix_script::{Declaration, Declarations},
+    support::{
+        fix_script::{Declaration, Declarations},
+        read_error::ReadError,
+    },
 };
 
 /// The limit for the passes of a trial. Mistakes in a lock's name, a Secret's key, a role and a table can each hide
@@ -173,7 +176,7 @@ impl Trial<'_> {
                 Ok(Some((home, account))) => (home.as_str(), account.as_str()),
                 _ => (DEFAULT_OPERATOR, DEFAULT_OPERATOR),
             },
-            operator_error: operator.as_ref().err().map(String::as_str),
+            operator_error: operator.as_ref().err(),
             cluster: BuiltInBackends::new(read_only::client(self.client)),
             previews: HashMap::new(),
         };
@@ -214,7 +217,10 @@ impl Trial<'_> {
     }
 
     /// The namespace and name of the operator's ServiceAccount: that of `--operator`, or else the installed one.
-    async fn operator_account(&self, namespace: &str) -> Result<Option<(String, String)>, String> {
+    async fn operator_account(
+        &self,
+        namespace: &str,
+    ) -> Result<Option<(String, String)>, ReadError> {
         match self.operator {
             Some(NamespacedName { namespace, name }) => Ok(Some((
                 namespace

@@ -17,15 +17,19 @@ pub(crate) enum Format {
     Html,
 }
 
-impl FromStr for Format {
-    type Err = String;
+#[derive(Debug, thiserror::Error)]
+#[error("{0:?} is not one of text, json, html")]
+pub(crate) struct UnknownFormat(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Format {
+    type Err = UnknownFormat;
+
+    fn from_str(text: &str) -> Result<Self, UnknownFormat> {
         match text {
             "text" => Ok(Self::Text),
             "json" => Ok(Self::Json),
             "html" => Ok(Self::Html),
-            other => Err(format!("{other:?} is not one of text, json, html")),
+            other => Err(UnknownFormat(other.to_owned())),
         }
     }
 }

@@ -116,8 +116,7 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
 
     let (client, namespace) = args.cluster.connect().await?;
     let declared = read_lock(&client, &namespace, &args.lock).await?;
-    let mut environment = WorkerEnvironment::new(declared.boundaries(), args.claim.delivery())
-        .map_err(|error| Failure::Other(error.into()))?;
+    let mut environment = WorkerEnvironment::new(declared.boundaries(), args.claim.delivery())?;
     let lease = lease_name(&declared, args)?;
 
     let identity = match &args.identity {

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_admin::get_lock;
 use fencedlock_audit::scan;
-use fencedlock_client::{apiserver, lease::dated_lease::DatedLease};
+use fencedlock_client::{
+    apiserver::{self, RequestError},
+    lease::dated_lease::DatedLease,
+};
 use fencedlock_core::{
     api::{FencedLock, WriteBoundary},
     epoch::term::LeaseView,
@@ -29,7 +32,7 @@ pub(super) struct LockDetails {
     pub(super) boundaries: Vec<WriteBoundary>,
     /// Reasons to distrust the statuses, such as a stopped operator or a missing guard.
     pub(super) notes: Vec<Note>,
-    pub(super) lease: Result<Option<LeaseView>, String>,
+    pub(super) lease: Result<Option<LeaseView>, RequestError>,
     /// The time at which the held Lease expired, by the API server's clock.
     pub(super) lease_expired: Option<Timestamp>,
     pub(super) events: Vec<Event>,
@@ -44,7 +47,7 @@ impl LockDetails {
     pub(super) fn new(
         lock: FencedLock,
         boundaries: Vec<WriteBoundary>,
-        lease: Result<Option<DatedLease>, String>,
+        lease: Result<Option<DatedLease>, RequestError>,
     ) -> Self {
         let expired_at = lease.iter().flatten().find_map(DatedLease::expired_at);
         let lease = lease.map(|dated| dated.map(|dated| LeaseView::from(dated.lease)));
@@ -151,11 +154,7 @@ pub(super) async fn gather(
         }
     };
 
-    let mut details = LockDetails::new(
-        lock,
-        boundaries,
-        lease.map_err(|error| apiserver::error_message(&error)),
-    );
+    let mut details = LockDetails::new(lock, boundaries, lease.map_err(RequestError::from));
     check_installation(&client, std::slice::from_mut(&mut details)).await;
     details.trials = scan::trial::gather(&client, &details.lock, &details.boundaries).await;
 

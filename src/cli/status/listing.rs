@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencedlock_client::{apiserver, lease::dated_lease::DatedLease};
+use fencedlock_client::{
+    apiserver::{self, RequestError},
+    lease::dated_lease::DatedLease,
+};
 use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::installation::Note;
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
@@ -107,7 +110,7 @@ struct Related {
     boundaries: BTreeMap<Key, WriteBoundary>,
     /// The names of the boundaries that refer to each lock.
     referring: BTreeMap<Key, Vec<String>>,
-    leases: Result<BTreeMap<Key, DatedLease>, String>,
+    leases: Result<BTreeMap<Key, DatedLease>, RequestError>,
 }
 
 impl Related {
@@ -121,8 +124,8 @@ impl Related {
             DatedLease::list(&api, "")
         );
 
-        let boundaries = boundaries.map_err(|error| apiserver::error_message(&error));
-        let leases = leases.map_err(|error| apiserver::error_message(&error));
+        let boundaries = boundaries.map_err(RequestError::from);
+        let leases = leases.map_err(RequestError::from);
         notes.extend(
             boundaries
                 .as_ref()
@@ -208,7 +211,7 @@ fn describe(note: &Note) -> String {
 }
 
 /// The note about a kind of object that could not be listed.
-fn unread(kind: &str, cause: &str) -> String {
+fn unread(kind: &str, cause: &RequestError) -> String {
     format!(
         "Note: {kind} could not be read, so the recorded statuses were not compared with them: {cause}"
     )

@@ -1,10 +1,12 @@
 //! Reads the heartbeats of a cluster's operators, for `check` and `version`.
 
-use fencedlock_client::{apiserver, lease::dated_lease::DatedLease};
+use fencedlock_client::lease::dated_lease::DatedLease;
 use fencedlock_core::api::OPERATOR_ELECTION_LABEL;
 use fencedlock_rules::installation::heartbeat::{NAMESPACES_ANNOTATION, VERSION_ANNOTATION};
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::{Api, Client, ResourceExt};
+
+use super::read_error::ReadError;
 
 /// The last sign of life of an operator.
 #[derive(Clone, Debug)]
@@ -18,16 +20,11 @@ pub(crate) struct Heartbeat {
     pub(crate) expired_at: Option<Timestamp>,
 }
 
-pub(crate) async fn read(client: &Client) -> Result<Vec<Heartbeat>, String> {
+pub(crate) async fn read(client: &Client) -> Result<Vec<Heartbeat>, ReadError> {
     let api = Api::<Lease>::all(client.clone());
     let leases = DatedLease::list(&api, OPERATOR_ELECTION_LABEL)
         .await
-        .map_err(|error| {
-            format!(
-                "the operator's heartbeat cannot be read: {}",
-                apiserver::error_message(&error)
-            )
-        })?;
+        .map_err(|error| ReadError::Heartbeats(error.into()))?;
 
     Ok(leases.iter().filter_map(heartbeat).collect())
 }

@@ -9,24 +9,35 @@ pub(crate) enum ObjectName {
     Boundary(String),
 }
 
+/// An argument that names no lock or boundary.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum NameError {
+    #[error("write NAME, fl/NAME or wb/NAME, and give the namespace with -n")]
+    UnknownKind,
+    #[error("a name consists of lower-case letters, digits, - and .")]
+    InvalidName,
+    #[error("name a lock, as NAME or fl/NAME, and give the namespace with -n")]
+    NotALock,
+}
+
 impl ObjectName {
     /// Parses the kind, and accepts any name, even an incomplete one.
-    pub(crate) fn split(text: &str) -> Result<Self, String> {
+    pub(crate) fn split(text: &str) -> Result<Self, NameError> {
         let (kind, name) = text.split_once('/').unwrap_or(("fl", text));
         let kind = kind.to_ascii_lowercase();
         match kind.strip_suffix(&format!(".{GROUP}")).unwrap_or(&kind) {
             "fl" | "fencedlock" | "fencedlocks" => Ok(Self::Lock(name.to_owned())),
             "wb" | "writeboundary" | "writeboundaries" => Ok(Self::Boundary(name.to_owned())),
-            _ => Err("write NAME, fl/NAME or wb/NAME, and give the namespace with -n".to_owned()),
+            _ => Err(NameError::UnknownKind),
         }
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, NameError> {
         let object = Self::split(text)?;
         if is_dns_subdomain(object.name()) {
             Ok(object)
         } else {
-            Err("a name consists of lower-case letters, digits, - and .".to_owned())
+            Err(NameError::InvalidName)
         }
     }
 
@@ -37,10 +48,10 @@ impl ObjectName {
 }
 
 /// Parses an argument that must name a lock.
-pub(crate) fn parse_lock(text: &str) -> Result<String, String> {
+pub(crate) fn parse_lock(text: &str) -> Result<String, NameError> {
     match ObjectName::split(text) {
         Ok(ObjectName::Lock(name)) => Ok(name),
-        _ => Err("name a lock, as NAME or fl/NAME, and give the namespace with -n".to_owned()),
+        _ => Err(NameError::NotALock),
     }
 }
 

@@ -57,8 +57,7 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let cache = Arc::new(ClusterCache::load(reader, &audit::spinner()).await?);
     audit::print_notes(&cache.notes())?;
 
-    let authenticator = Authenticator::new(listener.local_addr()?.port())
-        .map_err(|message| Failure::Other(message.into()))?;
+    let authenticator = Authenticator::new(listener.local_addr()?.port())?;
     let url = authenticator.login_url();
     writeln!(
         io::stdout(),

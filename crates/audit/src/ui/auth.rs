@@ -4,7 +4,7 @@
 //! The printed URL contains a single-use key. A browser exchanges it for a session cookie, and the key is
 //! then rotated. Start with [`Authenticator::authenticate`].
 
-use fencedlock_client::random::random_bytes;
+use fencedlock_client::random::{RandomError, random_bytes};
 use fencedlock_core::util::digest::{hex, sha256};
 use http::{
     Method,
@@ -42,7 +42,7 @@ pub struct Authenticator {
     session_token: String,
 }
 
-fn generate_secret() -> Result<String, &'static str> {
+fn generate_secret() -> Result<String, RandomError> {
     random_bytes::<32>().map(|bytes| hex(&bytes))
 }
 
@@ -52,7 +52,7 @@ fn secrets_match(given: &str, secret: &str) -> bool {
 }
 
 impl Authenticator {
-    pub fn new(port: u16) -> Result<Self, &'static str> {
+    pub fn new(port: u16) -> Result<Self, RandomError> {
         let path_prefix = format!("/{}/", hex(&random_bytes::<16>()?));
         Ok(Self {
             port,

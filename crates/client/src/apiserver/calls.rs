@@ -1,6 +1,6 @@
 //! Shared helpers for API server calls: paginated lists and error classification.
 
-use std::fmt::Debug;
+use std::{fmt::Debug, sync::Arc};
 
 use fencedlock_core::util::text::error_chain;
 use kube::{Api, api::ListParams, core::Status, runtime::watcher};
@@ -42,6 +42,17 @@ pub async fn list_all<K: Clone + DeserializeOwned + Debug>(
             Some(token) => params = params.continue_token(&token),
             None => return Ok(items),
         }
+    }
+}
+
+/// A failed request, which is displayed as by [`error_message`].
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{}", error_message(.0))]
+pub struct RequestError(Arc<kube::Error>);
+
+impl From<kube::Error> for RequestError {
+    fn from(error: kube::Error) -> Self {
+        Self(Arc::new(error))
     }
 }
 

@@ -17,8 +17,8 @@ pub mod transport;
 mod watch;
 
 pub use calls::{
-    WATCH_SECONDS, error_message, is_missing_permission, list_all, oldest_supported_version,
-    watch_error_message, watch_error_status,
+    RequestError, WATCH_SECONDS, error_message, is_missing_permission, list_all,
+    oldest_supported_version, watch_error_message, watch_error_status,
 };
 #[cfg(feature = "connect")]
 pub use pods::list_pods;

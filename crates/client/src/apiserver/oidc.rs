@@ -79,12 +79,19 @@ impl Oidc {
     }
 }
 
-fn setting<'a>(settings: &'a ProviderConfig, name: &str) -> Result<&'a str, String> {
+#[derive(Debug, thiserror::Error)]
+#[error("auth-provider.config has no {0}")]
+struct MissingSetting(&'static str);
+
+fn setting<'a>(
+    settings: &'a ProviderConfig,
+    name: &'static str,
+) -> Result<&'a str, MissingSetting> {
     settings
         .get(name)
         .map(String::as_str)
         .filter(|value| !value.is_empty())
-        .ok_or_else(|| format!("auth-provider.config has no {name}"))
+        .ok_or(MissingSetting(name))
 }
 
 fn expiry(settings: &ProviderConfig) -> Option<Timestamp> {

@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn a_boundary_observes_exactly_if_the_operator_takes_it_to() {
         let conditional = json!({"conditionalUpdate": {"statement": "update t set e = $1", "fenceColumn": "e",
-            "parameters": {"key": 2, "epoch": 1}}});
+            "parameters": {"key": 2, "payload": 3, "epoch": 1}}});
         let mut specs = vec![json!({"type": "Postgres", "postgres": conditional})];
         for type_ in BoundaryType::ALL {
             let modes = [None, Some(GuardMode::Observe), Some(GuardMode::Enforce)];

@@ -95,14 +95,19 @@ impl Effect {
     pub const ALL: [Self; 3] = [Self::Happened, Self::Absent, Self::Compensated];
 }
 
-impl FromStr for Effect {
-    type Err = String;
+/// A text that names no [`Effect`].
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{0:?} is not one of happened, absent, compensated")]
+pub struct UnknownEffect(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Effect {
+    type Err = UnknownEffect;
+
+    fn from_str(text: &str) -> Result<Self, UnknownEffect> {
         Self::ALL
             .into_iter()
             .find(|effect| effect.as_str() == text)
-            .ok_or_else(|| format!("{text:?} is not one of happened, absent, compensated"))
+            .ok_or_else(|| UnknownEffect(text.to_owned()))
     }
 }
 

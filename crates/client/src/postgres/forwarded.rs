@@ -2,8 +2,14 @@
 
 use fencedlock_core::epoch::claim::prefix;
 
+use super::FenceError;
+
 /// Checks that `claim` is one claim of `lock`, and that `is_whole` accepts it.
-pub(super) fn validate(lock: &str, claim: &str, is_whole: fn(&str) -> bool) -> Result<(), String> {
+pub(super) fn validate(
+    lock: &str,
+    claim: &str,
+    is_whole: fn(&str) -> bool,
+) -> Result<(), FenceError> {
     let prefix = prefix(lock);
     let problem = if claim.is_empty() {
         "missing"
@@ -16,10 +22,10 @@ pub(super) fn validate(lock: &str, claim: &str, is_whole: fn(&str) -> bool) -> R
     } else {
         return Ok(());
     };
-    Err(format!(
+    Err(FenceError::InvalidClaim(format!(
         "the forwarded claim for {lock} is {problem}: reject the request, and make the sender forward one whole \
          claim of that lock"
-    ))
+    )))
 }
 
 /// Whether a claim has the form `LOCK=EPOCH@HOLDER`.
@@ -41,7 +47,7 @@ mod tests {
 
     #[test]
     fn only_the_whole_checked_claim_of_the_lock_is_accepted() {
-        assert_eq!(validate("shop/orders", CLAIM, is_checked), Ok(()));
+        validate("shop/orders", CLAIM, is_checked).unwrap();
 
         for length in 0..CLAIM.len() {
             assert!(

@@ -6,11 +6,13 @@ use std::{
     sync::Once,
 };
 
+use super::FenceError;
+
 const WARNING: &str = "fencing is off (FENCEDLOCK_FENCING=off): locks are still acquired, but the writes of a former \
                        owner are not refused. Use this only for tests and development";
 
 /// Whether fencing is off. The first time that it is, warns on standard error. Fails for an invalid value.
-pub(super) fn is_off() -> Result<bool, String> {
+pub(super) fn is_off() -> Result<bool, FenceError> {
     static WARNED: Once = Once::new();
     match &*env::var_os("FENCEDLOCK_FENCING")
         .unwrap_or_default()
@@ -22,8 +24,8 @@ pub(super) fn is_off() -> Result<bool, String> {
             WARNED.call_once(|| drop(writeln!(io::stderr(), "fencedlock: warning: {WARNING}")));
             Ok(true)
         }
-        value => Err(format!(
+        value => Err(FenceError::Configuration(format!(
             "FENCEDLOCK_FENCING must be on or off, not {value:?}"
-        )),
+        ))),
     }
 }

@@ -117,7 +117,7 @@ impl Fence {
     /// [`FenceError::InvalidClaim`] unless `claim` is one whole checked claim of that lock. Any other text would leave
     /// the transactions unchecked.
     pub fn forwarded(name: &str, claim: &str) -> Result<Self, FenceError> {
-        forwarded::validate(name, claim, checks::is_checked).map_err(FenceError::InvalidClaim)?;
+        forwarded::validate(name, claim, checks::is_checked)?;
         Ok(Self::from_claim(claim))
     }
 
@@ -127,8 +127,7 @@ impl Fence {
     /// # Errors
     /// [`FenceError::InvalidClaim`] unless `claim` has the form of one claim of that lock.
     pub fn forwarded_to_triggers(name: &str, claim: &str) -> Result<Self, FenceError> {
-        forwarded::validate(name, claim, forwarded::has_epoch_and_holder)
-            .map_err(FenceError::InvalidClaim)?;
+        forwarded::validate(name, claim, forwarded::has_epoch_and_holder)?;
         Ok(Self::from_claim(claim))
     }
 
@@ -369,7 +368,7 @@ type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
 /// Whether fencing is off. Fails if a guard enforces the lock, so that the setting cannot unfence production.
 async fn skips_fence(db: &mut Client, name: &str) -> Result<bool, FenceError> {
-    if !setting::is_off().map_err(FenceError::Configuration)? {
+    if !setting::is_off()? {
         return Ok(false);
     }
 

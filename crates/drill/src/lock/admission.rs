@@ -1,23 +1,24 @@
 //! Decides whether real workers may run against a lock. Pure.
 
 use fencedlock_admin::LockHandle;
-use fencedlock_core::{api::FencedLock, util::text::quote_holder};
+use fencedlock_core::api::FencedLock;
 use fencedlock_rules::drill::{Conduct, DrillReport, ExaminedBoundary, Rehearsed};
 
+use super::error::DrillError;
+
 /// Checks that the lock's status records no grant.
-pub(super) fn check_no_owner(handle: &LockHandle, lock: &FencedLock) -> Result<(), String> {
+pub(super) fn check_no_owner(handle: &LockHandle, lock: &FencedLock) -> Result<(), DrillError> {
     match lock
         .status
         .as_ref()
         .and_then(|status| status.grant.as_ref())
     {
         None => Ok(()),
-        Some(grant) => Err(format!(
-            "{handle} is owned by {} with epoch {}, but --real needs a lock without an owner: stop the workers \
-             first, or omit --real",
-            quote_holder(grant.holder.as_str()),
-            grant.epoch
-        )),
+        Some(grant) => Err(DrillError::Owned {
+            lock: handle.lock_name(),
+            holder: grant.holder.clone(),
+            epoch: grant.epoch,
+        }),
     }
 }
 

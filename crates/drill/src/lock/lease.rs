@@ -12,7 +12,7 @@ use fencedlock_registry::environment::WorkerEnvironment;
 use fencedlock_store::worker_command::{ClaimDelivery, WorkerCommand};
 use futures::future::LocalBoxFuture;
 
-use crate::setup::Grants;
+use crate::setup::{GrantError, Grants};
 
 /// The Lease of a FencedLock.
 #[derive(Clone, Copy)]
@@ -52,17 +52,17 @@ impl<'a> Lease<'a> {
     }
 
     /// Competes with a Lease that expires after `--lease-duration`.
-    pub(super) fn compete_briefly(&self, ordinal: &str) -> Result<Owner, String> {
+    pub(super) fn compete_briefly(&self, ordinal: &str) -> Result<Owner, GrantError> {
         self.compete_for(ordinal, self.duration)
     }
 
     /// Competes with a long Lease. Otherwise one slow renewal would end the term, and fail the drill of a correctly
     /// fenced lock.
-    pub(super) fn compete(&self, ordinal: &str) -> Result<Owner, String> {
+    pub(super) fn compete(&self, ordinal: &str) -> Result<Owner, GrantError> {
         self.compete_for(ordinal, Duration::from_secs(self.grant_timeout().as_secs()))
     }
 
-    fn compete_for(&self, ordinal: &str, duration: Duration) -> Result<Owner, String> {
+    fn compete_for(&self, ordinal: &str, duration: Duration) -> Result<Owner, GrantError> {
         let statuses = self
             .lock
             .status
@@ -71,8 +71,7 @@ impl<'a> Lease<'a> {
         let boundaries: Vec<_> = statuses.map(BoundaryEntry::from).collect();
         let environment = WorkerEnvironment::new(&boundaries, ClaimDelivery::Standard)?;
         let identity = environment.identity(&format!("fencedlock-drill-{ordinal}"));
-        let timing = Timing::new(duration, duration.mul_f64(0.7), self.duration.mul_f64(0.1))
-            .map_err(|error| format!("--lease-duration: {error}"))?;
+        let timing = Timing::new(duration, duration.mul_f64(0.7), self.duration.mul_f64(0.1))?;
 
         let candidate = Candidate::start(self.handle, self.name, identity, timing);
         Ok(Owner {
@@ -81,9 +80,12 @@ impl<'a> Lease<'a> {
         })
     }
 
-    pub(super) async fn wait_for_epoch(&self, owner: &mut Owner) -> Result<Epoch, String> {
+    pub(super) async fn wait_for_epoch(&self, owner: &mut Owner) -> Result<Epoch, GrantError> {
         let epoch = owner.candidate.wait_for_epoch(self.grant_timeout()).await;
-        epoch.map_err(|reason| format!("{:?} got no epoch: {reason}", owner.identity()))
+        epoch.map_err(|reason| GrantError::NoEpoch {
+            identity: owner.identity().to_owned(),
+            reason,
+        })
     }
 }
 
@@ -97,8 +99,8 @@ impl Owner {
         &self,
         arguments: &[OsString],
         epoch: Epoch,
-    ) -> Result<WorkerCommand, String> {
-        let holder = Holder::new(self.identity()).map_err(|error| error.to_string())?;
+    ) -> Result<WorkerCommand, GrantError> {
+        let holder = Holder::new(self.identity())?;
         Ok(self
             .environment
             .command(arguments, &self.candidate.lock, &holder, epoch))
@@ -137,7 +139,7 @@ impl Grants for LeaseGrants<'_> {
     fn next<'a>(
         &'a mut self,
         command: &'a [OsString],
-    ) -> LocalBoxFuture<'a, Result<WorkerCommand, String>> {
+    ) -> LocalBoxFuture<'a, Result<WorkerCommand, GrantError>> {
         Box::pin(async move {
             self.release().await;
             let owner = self.owner.insert(self.lease.compete("copy")?);

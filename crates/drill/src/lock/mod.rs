@@ -3,6 +3,7 @@
 //! Start with [`run`]. [`fencedlock_rules::drill`] evaluates the operator's results.
 
 mod admission;
+mod error;
 pub mod html;
 mod lease;
 mod procedure;
@@ -10,6 +11,7 @@ mod real;
 mod report;
 pub mod text;
 
+pub use error::DrillError;
 pub use procedure::{RealWorkers, run};
 pub use real::SingleStall;
 pub use report::LockReport;

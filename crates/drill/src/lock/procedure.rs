@@ -2,13 +2,14 @@
 
 use std::io;
 
-use fencedlock_admin::{AdminError, LockHandle, examinations::examine_drained};
+use fencedlock_admin::{LockHandle, examinations::examine_drained};
 use fencedlock_core::api::FencedLock;
 use fencedlock_rules::drill::{self, Workers};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
 use super::{
     admission::{check_no_owner, has_no_guard, reason_not_to_start},
+    error::DrillError,
     lease::{Lease, LeaseGrants},
     real::{RealDrill, SingleStall},
     report::LockReport,
@@ -37,11 +38,11 @@ pub async fn run(
     real: Option<&RealWorkers>,
     warn: &dyn Fn(&str),
     progress: &dyn Fn(Progress<'_>),
-) -> Result<LockReport, AdminError> {
+) -> Result<LockReport, DrillError> {
     let at = Time(Timestamp::now());
     let lock = handle.get().await?;
     if real.is_some() {
-        check_no_owner(handle, &lock).map_err(AdminError)?;
+        check_no_owner(handle, &lock)?;
     }
 
     let mut examined = examine_drained(handle, &lock).await?;
@@ -55,7 +56,6 @@ pub async fn run(
         unguarded.for_each(|boundary| warn(&boundary.name));
     }
 
-    let failed = |error: io::Error| AdminError(error.to_string());
     let mut report = match (real, refusal) {
         (None, _) => LockReport::without_data(canary),
         (Some(_), Some(reason)) => {
@@ -71,7 +71,7 @@ pub async fn run(
                 lock: &lock,
                 stall,
             };
-            let (workers, data) = Box::pin(real.run(&mut examined)).await.map_err(failed)?;
+            let (workers, data) = Box::pin(real.run(&mut examined)).await?;
             let report = drill::report(&lock, &examined, Some(workers), at);
             match data {
                 Some(data) => LockReport::with_data(report, data),
@@ -80,7 +80,7 @@ pub async fn run(
         }
         (Some(RealWorkers::AtEachMessage(plan)), None) => {
             let stalls = stall_at_each_message(handle, &lock, plan, progress).await;
-            LockReport::with_stalls(canary, stalls.map_err(failed)?)
+            LockReport::with_stalls(canary, stalls?)
         }
     };
 

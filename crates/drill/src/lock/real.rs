@@ -4,13 +4,14 @@
 //! released, regardless of the outcome. If the coordinator is external, the command acquires the lock itself.
 
 use std::{
+    ffi::OsString,
     io,
     process::{ExitStatus, Stdio},
     time::{Duration, Instant},
 };
 
 use fencedlock_admin::{
-    LockHandle,
+    AdminError, LockHandle, NoEpoch,
     child_process::{self, ChildProcess, Signals},
     examinations::examine,
 };
@@ -24,7 +25,7 @@ use crate::{
     data::{DataResult, DataTest, Observation},
     inconclusive::Inconclusive,
     process::{GRACE_PERIOD, describe_exit},
-    setup::{Grants, Setup},
+    setup::{GrantError, Grants, Setup},
 };
 
 /// The inputs of a drill that stalls a worker once.
@@ -67,6 +68,54 @@ struct BeforeResumption {
     has_changed: bool,
 }
 
+/// The reason why the scenario ended early.
+#[derive(Debug, thiserror::Error)]
+enum Incomplete {
+    #[error("the drill was interrupted ({0:?})")]
+    Interrupted(Signal),
+    #[error("{}: {error}", program.display())]
+    NotStarted { program: OsString, error: io::Error },
+    #[error(
+        "the first copy {} before the second copy took over: give it work that lasts longer than --work {work}, or \
+         pass --via",
+        describe_exit(*.status)
+    )]
+    FirstCopyEnded {
+        status: ExitStatus,
+        work: ShortDuration,
+    },
+    #[error("the second copy {} although it owns the lock", describe_exit(*.0))]
+    SecondCopyFailed(ExitStatus),
+    #[error("the second copy lost the lock, so the refused writes may be its own: {0}")]
+    SecondCopyLost(NoEpoch),
+    #[error(
+        "nothing shows that the second copy took over: --check passed before its run too, and no guard refused the \
+         first copy. Pass --via, or use --state"
+    )]
+    NoTakeover,
+    #[error(
+        "{boundary:?} refused {count} writes while the copies owned the lock, so later refusals prove nothing"
+    )]
+    OwnerRefused { boundary: String, count: u64 },
+    #[error(
+        "--check fails before the first copy is resumed, so it cannot show what that copy does"
+    )]
+    CheckFailsEarly,
+    #[error(
+        "the second copy did not change the output of --state: make sure that it takes over and writes within --work, \
+         and print a value that differs between the copies"
+    )]
+    StateUnchanged,
+    #[error("{}", explain(.0))]
+    ShellCommand(Inconclusive),
+    #[error(transparent)]
+    Grant(#[from] GrantError),
+    #[error(transparent)]
+    Admin(#[from] AdminError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
 impl RealDrill<'_> {
     /// Runs the takeover. If it completes, `examined` is replaced with the results of the final proofs.
     pub(super) async fn run(
@@ -92,17 +141,23 @@ impl RealDrill<'_> {
                 Ok((workers, data))
             }
             Err(failure) => {
-                workers.failure = Some(failure);
+                workers.failure = Some(failure.to_string());
                 Ok((workers, None))
             }
         }
     }
 
     /// Runs `--reset` in a term of its own. The Lease is released even after a signal.
-    async fn reset(&self, signals: &mut Signals) -> Result<(), String> {
+    async fn reset(&self, signals: &mut Signals) -> Result<(), Incomplete> {
         let mut grants = self.lease().map(LeaseGrants::new);
         let as_owner = grants.as_mut().map(|grants| grants as &mut dyn Grants);
-        let reset = async { self.stall.setup.reset(as_owner).await.map_err(explain) };
+        let reset = async {
+            self.stall
+                .setup
+                .reset(as_owner)
+                .await
+                .map_err(Incomplete::ShellCommand)
+        };
         let result = interruptible(signals, reset).await;
 
         if let Some(grants) = &mut grants {
@@ -116,7 +171,7 @@ impl RealDrill<'_> {
         &self,
         state: &mut DrillState,
         initial: &[ExaminedBoundary],
-    ) -> Result<BeforeResumption, String> {
+    ) -> Result<BeforeResumption, Incomplete> {
         self.run_first_copy(state).await?;
 
         state.first.send(Signal::STOP);
@@ -138,7 +193,7 @@ impl RealDrill<'_> {
         Ok(before)
     }
 
-    async fn run_first_copy(&self, state: &mut DrillState) -> Result<(), String> {
+    async fn run_first_copy(&self, state: &mut DrillState) -> Result<(), Incomplete> {
         let DrillState { first, result, .. } = state;
         first.owner = self
             .lease()
@@ -149,17 +204,18 @@ impl RealDrill<'_> {
 
         match first.exit_within(self.stall.work.get()).await? {
             None => Ok(()),
-            Some(status) => Err(format!(
-                "the first copy {} before the second copy took over: give it work that lasts longer than --work {}, \
-                 or pass --via",
-                describe_exit(status),
-                self.stall.work
-            )),
+            Some(status) => Err(Incomplete::FirstCopyEnded {
+                status,
+                work: self.stall.work,
+            }),
         }
     }
 
     /// Lets the lock expire, and the second copy work. Returns the data from before that copy started.
-    async fn run_second_copy(&self, state: &mut DrillState) -> Result<Option<Observation>, String> {
+    async fn run_second_copy(
+        &self,
+        state: &mut DrillState,
+    ) -> Result<Option<Observation>, Incomplete> {
         let DrillState {
             first,
             second,
@@ -174,7 +230,7 @@ impl RealDrill<'_> {
             None if setup.expire.is_none() => tokio::time::sleep(setup.lease_duration).await,
             None => {}
         }
-        setup.expire().await.map_err(explain)?;
+        setup.expire().await.map_err(Incomplete::ShellCommand)?;
 
         second.owner = self
             .lease()
@@ -190,10 +246,7 @@ impl RealDrill<'_> {
         second.spawn(&command)?;
         let exit = second.exit_within(self.stall.work.get()).await?;
         if let Some(status) = exit.filter(|status| !status.success()) {
-            return Err(format!(
-                "the second copy {} although it owns the lock",
-                describe_exit(status)
-            ));
+            return Err(Incomplete::SecondCopyFailed(status));
         }
 
         // Stop the second copy if its writes could be mistaken for the first copy's: they change the tested data, and
@@ -204,7 +257,7 @@ impl RealDrill<'_> {
         Ok(data)
     }
 
-    async fn resume_first_copy(&self, state: &mut DrillState) -> Result<(), String> {
+    async fn resume_first_copy(&self, state: &mut DrillState) -> Result<(), Incomplete> {
         let resumed_at = Instant::now();
         state.first.send(Signal::CONT);
         if let Some(status) = state.first.exit_within(self.stall.work.get()).await? {
@@ -218,9 +271,7 @@ impl RealDrill<'_> {
             .as_ref()
             .map(|owner| owner.candidate.epoch())
         {
-            Some(Err(reason)) => Err(format!(
-                "the second copy lost the lock, so the refused writes may be its own: {reason}"
-            )),
+            Some(Err(reason)) => Err(Incomplete::SecondCopyLost(reason)),
             _ => Ok(()),
         }
     }
@@ -230,7 +281,7 @@ impl RealDrill<'_> {
         &self,
         before: BeforeResumption,
         workers: &mut Workers,
-    ) -> Result<(Vec<ExaminedBoundary>, Option<DataResult>), String> {
+    ) -> Result<(Vec<ExaminedBoundary>, Option<DataResult>), Incomplete> {
         let data = self.observe().await?;
         let after = self.examine().await?;
         workers.refusals = refusals_between(&before.boundaries, &after);
@@ -242,9 +293,7 @@ impl RealDrill<'_> {
             .any(|boundary| boundary.refused > Some(0));
         let was_taken_over = self.lease().is_some() || before.has_changed || was_refused;
         if !was_taken_over && result.as_ref().is_some_and(|result| result.held) {
-            return Err("nothing shows that the second copy took over: --check passed before its run too, and no guard \
-                        refused the first copy. Pass --via, or use --state"
-                .into());
+            return Err(Incomplete::NoTakeover);
         }
         Ok((after, result))
     }
@@ -254,7 +303,7 @@ impl RealDrill<'_> {
         &self,
         copy: &mut WorkerProcess,
         worker: &mut Worker,
-    ) -> Result<WorkerCommand, String> {
+    ) -> Result<WorkerCommand, Incomplete> {
         let arguments = &self.stall.setup.command;
         let Some((lease, owner)) = self.lease().zip(copy.owner.as_mut()) else {
             return Ok(WorkerCommand {
@@ -266,40 +315,34 @@ impl RealDrill<'_> {
         owner.identity().clone_into(&mut worker.holder);
         let epoch = lease.wait_for_epoch(owner).await?;
         worker.epoch = Some(epoch);
-        owner.command(arguments, epoch)
+        Ok(owner.command(arguments, epoch)?)
     }
 
     fn lease(&self) -> Option<Lease<'_>> {
         Lease::of(self.handle, self.lock, self.stall.setup.lease_duration)
     }
 
-    async fn examine(&self) -> Result<Vec<ExaminedBoundary>, String> {
-        let examined = examine(self.handle, self.lock).await;
-        examined.map_err(|error| error.to_string())
+    async fn examine(&self) -> Result<Vec<ExaminedBoundary>, Incomplete> {
+        Ok(examine(self.handle, self.lock).await?)
     }
 
-    async fn observe(&self) -> Result<Option<Observation>, String> {
+    async fn observe(&self) -> Result<Option<Observation>, Incomplete> {
         let Some(test) = &self.stall.data_test else {
             return Ok(None);
         };
         test.observe(self.stall.setup.timeout)
             .await
             .map(Some)
-            .map_err(explain)
+            .map_err(Incomplete::ShellCommand)
     }
 }
 
 impl BeforeResumption {
     /// Checks that the data could show a late write of the first copy.
-    fn check_data_is_usable(&self) -> Result<(), &'static str> {
+    fn check_data_is_usable(&self) -> Result<(), Incomplete> {
         match &self.data {
-            Some(data) if data.failed_check().is_some() => Err(
-                "--check fails before the first copy is resumed, so it cannot show what that copy does",
-            ),
-            Some(Observation::State(_)) if !self.has_changed => Err(
-                "the second copy did not change the output of --state: make sure that it takes over and writes within \
-                 --work, and print a value that differs between the copies",
-            ),
+            Some(data) if data.failed_check().is_some() => Err(Incomplete::CheckFailsEarly),
+            Some(Observation::State(_)) if !self.has_changed => Err(Incomplete::StateUnchanged),
             _ => Ok(()),
         }
     }
@@ -328,12 +371,12 @@ impl DrillState {
 }
 
 impl WorkerProcess {
-    fn spawn(&mut self, command: &WorkerCommand) -> Result<(), String> {
+    fn spawn(&mut self, command: &WorkerCommand) -> Result<(), Incomplete> {
         let process = child_process::start(command, true, |child| {
             child.stdin(Stdio::null()).stdout(io::stderr());
         });
         let program = command.arguments.first().cloned().unwrap_or_default();
-        self.process = Some(process.map_err(|error| format!("{}: {error}", program.display()))?);
+        self.process = Some(process.map_err(|error| Incomplete::NotStarted { program, error })?);
         Ok(())
     }
 
@@ -344,7 +387,7 @@ impl WorkerProcess {
     }
 
     /// Returns the command's exit status if it exits within `timeout`.
-    async fn exit_within(&mut self, timeout: Duration) -> Result<Option<ExitStatus>, String> {
+    async fn exit_within(&mut self, timeout: Duration) -> Result<Option<ExitStatus>, Incomplete> {
         let Some(process) = &mut self.process else {
             return Ok(None);
         };
@@ -352,7 +395,7 @@ impl WorkerProcess {
             .await
             .ok()
             .transpose()
-            .map_err(|error| error.to_string())
+            .map_err(Incomplete::Io)
     }
 
     /// Stops the command, and describes how it ended.
@@ -376,11 +419,11 @@ impl WorkerProcess {
 /// Runs a step, and fails if a signal arrives first.
 async fn interruptible<T>(
     signals: &mut Signals,
-    step: impl Future<Output = Result<T, String>>,
-) -> Result<T, String> {
+    step: impl Future<Output = Result<T, Incomplete>>,
+) -> Result<T, Incomplete> {
     tokio::select! {
         result = step => result,
-        signal = signals.next() => Err(format!("the drill was interrupted ({signal:?})")),
+        signal = signals.next() => Err(Incomplete::Interrupted(signal)),
     }
 }
 
@@ -388,11 +431,11 @@ async fn interruptible<T>(
 fn explain(
     Inconclusive {
         message, output, ..
-    }: Inconclusive,
+    }: &Inconclusive,
 ) -> String {
     match output.lines().last() {
         Some(line) => format!("{message}. Its last line is: {line}"),
-        None => message,
+        None => message.clone(),
     }
 }
 
@@ -404,13 +447,10 @@ fn millis_since(start: Instant) -> u64 {
 fn check_no_refusals(
     before: &[ExaminedBoundary],
     after: &[ExaminedBoundary],
-) -> Result<(), String> {
+) -> Result<(), Incomplete> {
     for RealRefusals { boundary, refused } in refusals_between(before, after) {
         if let Some(count @ 1..) = refused {
-            return Err(format!(
-                "{boundary:?} refused {count} writes while the copies owned the lock, so later refusals \
-                 prove nothing"
-            ));
+            return Err(Incomplete::OwnerRefused { boundary, count });
         }
     }
     Ok(())

@@ -68,7 +68,7 @@ impl Server {
 
 /// The reason why an address cannot be rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum AddressError {
+pub(crate) enum AddressError {
     #[error(
         "it names a Unix socket or no host: use the server's TCP address, such as 127.0.0.1:5432"
     )]

@@ -1,7 +1,7 @@
 //! Turns a variable of `--via` into the servers that it names, and points a worker's variable at the relay.
 
 use std::{
-    env,
+    env, io,
     net::{SocketAddr, ToSocketAddrs},
 };
 
@@ -30,7 +30,22 @@ struct ResolvedServer {
 #[error("--via {variable}: {problem}")]
 pub struct RouteError {
     variable: String,
-    problem: String,
+    problem: RouteProblem,
+}
+
+/// What is wrong with a variable. No message repeats its value, which may contain a password.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RouteProblem {
+    #[error("pass the variable's name, such as DATABASE_URL, without $")]
+    NotAName,
+    #[error("the variable is not set: export it with the address to which the worker connects")]
+    NotSet,
+    #[error("the relay needs both a host and a port: set {host} and {port}")]
+    IncompletePair { host: String, port: String },
+    #[error("the address cannot be rewritten, because {0}")]
+    Address(#[from] AddressError),
+    #[error("its host cannot be resolved: {0}")]
+    Unresolved(io::Error),
 }
 
 impl Route {
@@ -41,7 +56,7 @@ impl Route {
             return Err(RouteError {
                 // The argument may be the address itself, with its password.
                 variable: "VARIABLE".into(),
-                problem: "pass the variable's name, such as DATABASE_URL, without $".into(),
+                problem: RouteProblem::NotAName,
             });
         }
 
@@ -51,15 +66,13 @@ impl Route {
         })
     }
 
-    fn read(variable: &str) -> Result<Self, String> {
-        let value = env::var(variable).map_err(
-            |_| "the variable is not set: export it with the address to which the worker connects",
-        )?;
+    fn read(variable: &str) -> Result<Self, RouteProblem> {
+        let value = env::var(variable).map_err(|_| RouteProblem::NotSet)?;
 
         let pair = host_and_port_variables(variable, &value);
         let servers = match &pair {
             Some((host, port)) => vec![server_in_pair(host, port)?],
-            None => Address::parse(&value).map_err(cannot_rewrite)?.servers,
+            None => Address::parse(&value)?.servers,
         };
 
         Ok(Self {
@@ -105,7 +118,7 @@ impl Route {
         &self,
         command: &mut WorkerCommand,
         ports: &[u16],
-    ) -> Result<(), String> {
+    ) -> Result<(), RouteProblem> {
         if let Some((host_variable, port_variable)) = &self.pair {
             for (server, port) in self.servers.iter().zip(ports) {
                 command.set(host_variable, server.name.relay_host());
@@ -124,14 +137,10 @@ impl Route {
             None => env::var(&self.variable).unwrap_or_default(),
         };
 
-        let address = Address::parse(&value).map_err(cannot_rewrite)?;
+        let address = Address::parse(&value)?;
         command.set(&self.variable, address.through(ports));
         Ok(())
     }
-}
-
-fn cannot_rewrite(error: AddressError) -> String {
-    format!("the address cannot be rewritten, because {error}")
 }
 
 /// Recognises one half of a pair such as `DB_HOST` and `DB_PORT`.
@@ -144,19 +153,20 @@ fn host_and_port_variables(variable: &str, value: &str) -> Option<(String, Strin
         .then(|| (format!("{prefix}HOST"), format!("{prefix}PORT")))
 }
 
-fn server_in_pair(host_variable: &str, port_variable: &str) -> Result<Server, String> {
+fn server_in_pair(host_variable: &str, port_variable: &str) -> Result<Server, RouteProblem> {
     let (Ok(host), Ok(port)) = (env::var(host_variable), env::var(port_variable)) else {
-        return Err(format!(
-            "the relay needs both a host and a port: set {host_variable} and {port_variable}"
-        ));
+        return Err(RouteProblem::IncompletePair {
+            host: host_variable.to_owned(),
+            port: port_variable.to_owned(),
+        });
     };
-    Server::new(&host, port.parse().ok()).map_err(cannot_rewrite)
+    Ok(Server::new(&host, port.parse().ok())?)
 }
 
-fn resolve(name: Server) -> Result<ResolvedServer, String> {
+fn resolve(name: Server) -> Result<ResolvedServer, RouteProblem> {
     let addresses = (name.host.as_str(), name.port)
         .to_socket_addrs()
-        .map_err(|error| format!("its host cannot be resolved: {error}"))?
+        .map_err(RouteProblem::Unresolved)?
         .collect();
     Ok(ResolvedServer { name, addresses })
 }

@@ -84,7 +84,7 @@ impl WorkerCopy {
             }
             route
                 .redirect(&mut command, &ports)
-                .map_err(|problem| Inconclusive::new(Reason::DrillFailed, problem))?;
+                .map_err(|problem| Inconclusive::new(Reason::DrillFailed, problem.to_string()))?;
         }
 
         let process = Process::start(&command).map_err(|error| {

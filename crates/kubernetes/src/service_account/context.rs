@@ -356,5 +356,5 @@ async fn ensure_crd_is_deleted(client: &Client) -> Result<(), StoreError> {
 pub(super) fn event_id() -> Result<String, StoreError> {
     random_bytes::<8>()
         .map(|bytes| hex(&bytes))
-        .map_err(|error| StoreError::unreachable(error.to_owned()))
+        .map_err(|error| StoreError::unreachable(error.to_string()))
 }
