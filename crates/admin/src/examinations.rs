@@ -9,7 +9,6 @@ use fencedlock_client::apiserver::error_message;
 use fencedlock_core::api::{
     Coverage, DRILL_ANNOTATION, Drill, FencedLock, WriteBoundary, conditions::reason,
 };
-use fencedlock_rules::drill::{ExaminationResult, ExaminedBoundary, skip_reason};
 use futures::future::join_all;
 use k8s_openapi::jiff::Timestamp;
 use kube::{
@@ -21,6 +20,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::{
+    boundary_result::{ExaminationResult, ExaminedBoundary, skip_reason},
     error::Result,
     lock::{DRAIN_ALLOWANCE, LockHandle},
 };

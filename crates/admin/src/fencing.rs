@@ -4,9 +4,13 @@ use fencedlock_core::{
     api::{BoundaryType, BoundaryVerdict, FencedLock, FencedLockSpec},
     epoch::Epoch,
 };
-use fencedlock_rules::drill::{ExaminedBoundary, boundary_result};
 
-use super::{error::Result, examinations::examine_settled, lock::LockHandle};
+use super::{
+    boundary_result::{ExaminedBoundary, boundary_result},
+    error::Result,
+    examinations::examine_settled,
+    lock::LockHandle,
+};
 
 /// Whether a boundary refuses former owners.
 #[derive(Debug, PartialEq, Eq)]
@@ -121,10 +125,10 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_rules::drill::ExaminationResult;
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::boundary_result::ExaminationResult;
 
     /// Evaluates one boundary for epoch 7. Null `probes` mean that the operator did not respond.
     fn report(spec: &Value, verdict: &str, fence: u64, probes: &Value) -> FencingReport {

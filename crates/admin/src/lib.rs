@@ -3,6 +3,7 @@
 //!
 //! Start with [`LockHandle`]. This crate neither prompts nor prints: the commands do that.
 
+pub mod boundary_result;
 mod candidate;
 pub mod child_process;
 mod error;

@@ -16,11 +16,11 @@ use fencedlock_core::{
     },
 };
 use fencedlock_operator::write::reservation;
-use fencedlock_rules::drill::{ExaminationResult, ExaminedBoundary};
 use kube::{Api, Client, ResourceExt, api::ListParams};
 use serde_json::{Value, json};
 
 use super::{
+    boundary_result::{ExaminationResult, ExaminedBoundary},
     candidate::Candidate,
     error::{AdminError, Result, StepError},
     examinations::examine,

@@ -2,10 +2,7 @@
 
 use fencedlock_client::apiserver::RequestError;
 use fencedlock_core::api::WriteBoundary;
-use fencedlock_rules::{
-    counts_reset::{COUNTS_RESET_ANNOTATION, CountsReset},
-    drill::ExaminationResult,
-};
+use fencedlock_rules::counts_reset::{COUNTS_RESET_ANNOTATION, CountsReset};
 use kube::{
     ResourceExt,
     api::{Patch, PatchParams},
@@ -13,6 +10,7 @@ use kube::{
 use serde_json::json;
 
 use super::{
+    boundary_result::ExaminationResult,
     error::{Result, StepError},
     examinations::examine_one,
     lock::LockHandle,

@@ -10,8 +10,10 @@ mod process;
 mod relay;
 mod setup;
 pub mod stall;
+mod untested;
 
 pub use data::{DataResult, DataTest};
 pub use inconclusive::{Inconclusive, Reason};
 pub use relay::{Route, RouteError};
 pub use setup::{GrantError, Grants, Setup};
+pub use untested::Untested;

@@ -13,7 +13,6 @@ pub mod claims;
 pub mod conditions;
 pub mod counts_reset;
 pub mod coverage;
-pub mod drill;
 pub mod evidence;
 pub mod fenced;
 pub mod finding;

@@ -419,7 +419,7 @@ pub fn missing_boundary_message(boundaries: &[RequiredBoundary]) -> Option<Strin
 }
 
 /// Whether a lock's reason comes from one of its boundaries, whose status has the details.
-pub(crate) fn is_boundary_reason(reason: &str) -> bool {
+pub fn is_boundary_reason(reason: &str) -> bool {
     let boundary_reasons = [
         reason::BOUNDARY_INVALID,
         reason::BOUNDARY_VIOLATED,

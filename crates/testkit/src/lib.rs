@@ -13,6 +13,7 @@
 )]
 
 mod build_output;
+pub mod html;
 pub mod json;
 mod port;
 pub mod process;

@@ -40,7 +40,7 @@ pub fn content_security_policy(mode: PageMode) -> String {
 }
 
 /// Renders a complete page.
-pub(crate) fn render(title: &str, mode: PageMode, header: &Markup, content: &Markup) -> Markup {
+pub fn render(title: &str, mode: PageMode, header: &Markup, content: &Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {

@@ -9,12 +9,12 @@ use maud::{Markup, html};
 
 /// Formats a value for element content or an attribute. `maud` escapes markup, but not the characters that
 /// reorder or hide text; this shows them as escape sequences.
-pub(super) fn text(value: impl Display) -> String {
+pub fn text(value: impl Display) -> String {
     printable(&value.to_string())
 }
 
 /// Like [`text`], in an element that keeps right-to-left text from reordering its surroundings.
-pub(super) fn isolated(value: impl Display) -> Markup {
+pub fn isolated(value: impl Display) -> Markup {
     html! { bdi { (text(value)) } }
 }
 
@@ -25,7 +25,7 @@ pub(super) fn owner_name(identity: &str) -> Markup {
 }
 
 /// Formats a timestamp in UTC, for comparison with logs.
-pub(super) fn utc(time: Timestamp) -> String {
+pub fn utc(time: Timestamp) -> String {
     time.strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 

@@ -7,7 +7,6 @@
 mod boundaries;
 mod counts;
 mod document;
-pub mod drill;
 mod filter;
 mod findings;
 mod form;
@@ -24,8 +23,9 @@ mod timeline;
 mod view;
 
 pub(crate) use document::login_required;
-pub use document::{PageMode, SCRIPT, STYLE, content_security_policy};
+pub use document::{PageMode, SCRIPT, STYLE, content_security_policy, render as document};
 pub use filter::Filter;
+pub use html::{isolated, text, utc};
 pub use locks::render;
 
 #[cfg(test)]

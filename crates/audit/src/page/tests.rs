@@ -1,12 +1,10 @@
-use std::{collections::BTreeSet, env, fs};
+use std::{env, fs};
 
 use fencedlock_catalog::findings::object::{LocatedFinding, SourceLocation};
-use fencedlock_rules::{drill, installation::Installation};
-use k8s_openapi::{
-    apimachinery::pkg::apis::meta::v1::Time,
-    jiff::{SignedDuration, Timestamp},
-};
-use regex::Regex;
+use fencedlock_rules::installation::Installation;
+use fencedlock_testkit::html::{HOSTILE_TEXT, assert_escaped, tags};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -18,10 +16,6 @@ use crate::assess::{
 };
 
 mod dashboard;
-
-/// Hostile user input with markup, quotes and a bidirectional override.
-const HOSTILE_TEXT: &str =
-    "<script>alert(1)</script>\"'&\u{202e}</style>--><a href=javascript:x onclick=x>";
 
 fn now() -> Timestamp {
     "2026-12-04T12:00:00Z".parse().unwrap()
@@ -346,64 +340,6 @@ fn draining_grant_is_not_marked_as_a_problem() {
     }
 }
 
-/// Asserts that the page is well-formed, and returns its tags with their attribute names.
-fn tags(page: &str) -> Vec<(String, String)> {
-    let page = page.replace(STYLE, "").replace(SCRIPT, "");
-    let whole =
-        Regex::new(r#"^(?:[^<>]|<!DOCTYPE html>|</?[a-z0-9]+(?: [a-z-]+(?:="[^"<>]*")?)*/?>)*$"#)
-            .unwrap();
-    assert!(whole.is_match(&page), "{page}");
-    let tag = Regex::new(r"<(/?)([a-z0-9]+)([^>]*)>").unwrap();
-    let value = Regex::new(r#"="[^"]*""#).unwrap();
-    let mut open = Vec::new();
-    let mut elements = Vec::new();
-    for parts in tag.captures_iter(&page) {
-        let (name, attributes) = (
-            parts[2].to_owned(),
-            value.replace_all(&parts[3], "").into_owned(),
-        );
-        match &*name {
-            // Void elements have no end tag.
-            "meta" | "link" | "input" => {}
-            _ if parts[1].is_empty() => open.push(name.clone()),
-            _ => assert_eq!(open.pop().as_ref(), Some(&name), "{page}"),
-        }
-        elements.push((name, attributes));
-    }
-    assert_eq!(open, Vec::<String>::new());
-    let ids: Vec<_> = Regex::new(r#" id="([^"]*)""#)
-        .unwrap()
-        .captures_iter(&page)
-        .map(|id| id[1].to_owned())
-        .collect();
-    assert_eq!(
-        ids.iter().collect::<BTreeSet<_>>().len(),
-        ids.len(),
-        "duplicate id: {ids:?}"
-    );
-    elements
-}
-
-fn assert_escaped(page: &str, times: usize) {
-    let tags = tags(page);
-    let scripts = tags.iter().filter(|(name, _)| name == "script").count();
-    assert!(
-        scripts == 2
-            && !tags
-                .iter()
-                .any(|(_, attributes)| attributes.contains(" style") || attributes.contains(" on")),
-        "{tags:?}"
-    );
-    assert!(!page.contains('\u{202e}') && !page.contains("<script>alert"));
-    let occurrences = page
-        .matches("&lt;script&gt;alert(1)&lt;/script&gt;&quot;'&amp;\\u{202e}")
-        .count();
-    assert!(
-        occurrences >= times,
-        "only {occurrences} escaped occurrences:\n{page}"
-    );
-}
-
 /// Appends `HOSTILE_TEXT` to every string field with one of the given names.
 fn append_hostile_text(value: &mut Value, fields: &[&str]) {
     match value {
@@ -493,43 +429,6 @@ fn page_size_is_bounded_for_ten_thousand_locks() {
     );
     assert!(served_page("q=shop/lock-0042").contains("lock-0042<"));
     tags(&served_page("part=99999999"));
-}
-
-#[test]
-fn drill_page_starts_with_the_conclusion_and_escapes_text() {
-    let mut objects = cluster();
-    for object in &mut objects {
-        append_hostile_text(object, &["message", "holder"]);
-    }
-    let drill = json!({"request": "r", "beganAt": "2026-12-04T00:00:00Z", "tookMicroseconds": 7, "probes": [
-        {"name": "StaleRefused", "outcome": "Failed", "detail": HOSTILE_TEXT}, {"name": "Race",
-         "outcome": "Passed", "refused": 2, "words": HOSTILE_TEXT}]});
-    let examination = drill::ExaminedBoundary {
-        name: HOSTILE_TEXT.into(),
-        found: Some(serde_json::from_value(objects[3].clone()).unwrap()),
-        answer: drill::ExaminationResult::Made(serde_json::from_value(drill).unwrap()),
-    };
-    let report = drill::report(
-        &serde_json::from_value(objects[2].clone()).unwrap(),
-        &[examination],
-        None,
-        Time(now()),
-    );
-    let mut out = Vec::new();
-    super::drill::write(&mut out, &report).unwrap();
-    let page = String::from_utf8(out).unwrap();
-    if let Some(file) = env::var_os("PAGE_OF_DRILL") {
-        fs::write(file, &page).unwrap();
-    }
-    assert_escaped(&page, 6);
-    let at = |expected: &str| {
-        page.find(expected)
-            .unwrap_or_else(|| panic!("{expected:?} is missing in\n{page}"))
-    };
-    assert!(
-        at("✕ Drill not passed") < at("Unresolved problems")
-            && at("Unresolved problems") < at("Results by write boundary")
-    );
 }
 
 /// The policy's hashes match the inline style and script, and the page needs nothing that the policy blocks.

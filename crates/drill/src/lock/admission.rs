@@ -1,10 +1,12 @@
 //! Decides whether real workers may run against a lock. Pure.
 
-use fencedlock_admin::LockHandle;
+use fencedlock_admin::{
+    LockHandle,
+    boundary_result::{Conduct, ExaminedBoundary, Rehearsed},
+};
 use fencedlock_core::api::FencedLock;
-use fencedlock_rules::drill::{Conduct, DrillReport, ExaminedBoundary, Rehearsed};
 
-use super::error::DrillError;
+use super::{error::DrillError, evaluation::DrillReport};
 
 /// Checks that the lock's status records no grant.
 pub(super) fn check_no_owner(handle: &LockHandle, lock: &FencedLock) -> Result<(), DrillError> {

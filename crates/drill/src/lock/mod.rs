@@ -1,9 +1,10 @@
 //! The drill of a FencedLock: the operator tests each boundary on its canary, and real workers may follow.
 //!
-//! Start with [`run`]. [`fencedlock_rules::drill`] evaluates the operator's results.
+//! Start with [`run`]. `evaluation` judges the operator's results.
 
 mod admission;
 mod error;
+mod evaluation;
 pub mod html;
 mod lease;
 mod procedure;

@@ -4,12 +4,12 @@ use std::io;
 
 use fencedlock_admin::{LockHandle, examinations::examine_drained};
 use fencedlock_core::api::FencedLock;
-use fencedlock_rules::drill::{self, Workers};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
 use super::{
     admission::{check_no_owner, has_no_guard, reason_not_to_start},
     error::DrillError,
+    evaluation::{self, Workers},
     lease::{Lease, LeaseGrants},
     real::{RealDrill, SingleStall},
     report::LockReport,
@@ -46,7 +46,7 @@ pub async fn run(
     }
 
     let mut examined = examine_drained(handle, &lock).await?;
-    let canary = drill::report(&lock, &examined, None, at.clone());
+    let canary = evaluation::report(&lock, &examined, None, at.clone());
     let refusal = real.and_then(|real| reason_not_to_start(&examined, &canary, real.checks_data()));
     if real.is_some() && refusal.is_none() {
         let unguarded = canary
@@ -63,7 +63,7 @@ pub async fn run(
                 failure: Some(format!("the workers were not started, because {reason}")),
                 ..Workers::default()
             };
-            LockReport::without_data(drill::report(&lock, &examined, Some(workers), at))
+            LockReport::without_data(evaluation::report(&lock, &examined, Some(workers), at))
         }
         (Some(RealWorkers::Once(stall)), None) => {
             let real = RealDrill {
@@ -72,7 +72,7 @@ pub async fn run(
                 stall,
             };
             let (workers, data) = Box::pin(real.run(&mut examined)).await?;
-            let report = drill::report(&lock, &examined, Some(workers), at);
+            let report = evaluation::report(&lock, &examined, Some(workers), at);
             match data {
                 Some(data) => LockReport::with_data(report, data),
                 None => LockReport::without_data(report),

@@ -12,15 +12,18 @@ use std::{
 
 use fencedlock_admin::{
     AdminError, LockHandle, NoEpoch,
+    boundary_result::{ExaminationResult, ExaminedBoundary},
     child_process::{self, ChildProcess, Signals},
     examinations::examine,
 };
 use fencedlock_core::api::{FencedLock, ShortDuration};
-use fencedlock_rules::drill::{ExaminationResult, ExaminedBoundary, RealRefusals, Worker, Workers};
 use fencedlock_store::worker_command::WorkerCommand;
 use rustix::process::Signal;
 
-use super::lease::{Lease, LeaseGrants, Owner};
+use super::{
+    evaluation::{RealRefusals, Worker, Workers},
+    lease::{Lease, LeaseGrants, Owner},
+};
 use crate::{
     data::{DataResult, DataTest, Observation},
     inconclusive::Inconclusive,

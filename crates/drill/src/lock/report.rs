@@ -1,11 +1,13 @@
 //! Combines the operator's results with what real workers did to the data. Pure.
 
-use fencedlock_rules::drill::{DrillReport, Untested, untested_workers};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::admission::unresolved_problem;
-use crate::{data::DataResult, stall::StallReport};
+use super::{
+    admission::unresolved_problem,
+    evaluation::{DrillReport, untested_workers},
+};
+use crate::{data::DataResult, stall::StallReport, untested::Untested};
 
 /// The output of `fencedlock drill LOCK --output json`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]

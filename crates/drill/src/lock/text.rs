@@ -2,14 +2,17 @@
 
 use std::fmt::Write as _;
 
+use fencedlock_admin::boundary_result::{Conduct, Rehearsed};
 use fencedlock_audit::table;
 use fencedlock_core::{
     api::{DrillProbe, ProbeOutcome},
     util::text::{format_micros, printable, shorten},
 };
-use fencedlock_rules::drill::{Conduct, Lock, Rehearsed, Workers};
 
-use super::report::LockReport;
+use super::{
+    evaluation::{Lock, Workers},
+    report::LockReport,
+};
 use crate::stall::text as stall_text;
 
 /// Renders the complete report.
@@ -232,15 +235,16 @@ fn conclusion(complete: &LockReport) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_rules::drill::{
-        self, DrillReport, ExaminationResult, ExaminedBoundary, RealRefusals, Worker, Workers,
-    };
+    use fencedlock_admin::boundary_result::{ExaminationResult, ExaminedBoundary};
     use fencedlock_testkit::published::{published_schema, validation_errors};
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::data::DataResult;
+    use crate::{
+        data::DataResult,
+        lock::evaluation::{self, DrillReport, RealRefusals, Worker, Workers},
+    };
 
     /// A report that has every optional section.
     fn report() -> LockReport {
@@ -291,7 +295,7 @@ mod tests {
         let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
         let drill = DrillReport {
             last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
-            ..drill::report(
+            ..evaluation::report(
                 &serde_json::from_value(lock).unwrap(),
                 &[found, missing],
                 Some(workers),

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use fencedlock_audit::page::drill::{document, untested_section};
+use fencedlock_audit::page::{PageMode, document};
 use fencedlock_core::util::text::{plural, printable};
 use maud::{Markup, html};
 
@@ -10,6 +10,7 @@ use super::{
     report::{Failure, Outcome, StallReport},
     summary,
 };
+use crate::untested;
 
 /// Writes the report of a drill without a FencedLock.
 pub fn write(out: &mut impl io::Write, report: &StallReport) -> io::Result<()> {
@@ -24,8 +25,12 @@ pub fn write(out: &mut impl io::Write, report: &StallReport) -> io::Result<()> {
         p { "Started at " (report.at.0.strftime("%Y-%m-%d %H:%M:%S")) " UTC" }
     };
 
-    let content = html! { (details(report)) (untested_section(&report.untested)) };
-    out.write_all(document(&title, &header, &content).0.as_bytes())
+    let content = html! { (details(report)) (untested::section(&report.untested)) };
+    out.write_all(
+        document(&title, PageMode::File, &header, &content)
+            .0
+            .as_bytes(),
+    )
 }
 
 /// The conclusion, the tried points, and the failure or the reason for having no result.

@@ -4,12 +4,11 @@
 //! changes its meaning.
 
 use fencedlock_core::{api::LockClass, util::schemas::TimeSchema};
-use fencedlock_rules::drill::Untested;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::{data::DataResult, inconclusive::Inconclusive};
+use crate::{data::DataResult, inconclusive::Inconclusive, untested::Untested};
 
 pub(super) const VERSION: &str = "fencedlock.dev/stall-drill/v1";
 

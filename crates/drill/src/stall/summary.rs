@@ -1,7 +1,6 @@
 //! Composes the conclusion, the remedies and the limits of a drill, for every output format. Pure.
 
 use fencedlock_core::util::text::plural;
-use fencedlock_rules::drill::Untested;
 
 use super::{
     calibration::Calibration,
@@ -9,7 +8,7 @@ use super::{
     plan::{Plan, Selection},
     report::{Data, Outcome, PointReport, StallReport, Takeover},
 };
-use crate::{data::DataTest, relay::Route};
+use crate::{data::DataTest, relay::Route, untested::Untested};
 
 /// The ways to make a worker survive a stall, the simplest first.
 const REMEDIES: [&str; 4] = [

@@ -1,12 +1,12 @@
 //! Formats the report of a stall drill as text. Does no I/O.
 
 use fencedlock_core::util::text::{plural, printable};
-use fencedlock_rules::drill::Untested;
 
 use super::{
     report::{Failure, StallReport},
     summary,
 };
+use crate::untested::Untested;
 
 /// Renders the report of a drill without a FencedLock.
 pub fn render(report: &StallReport) -> String {
