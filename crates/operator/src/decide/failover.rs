@@ -355,8 +355,10 @@ pub(crate) fn apply(
     }
 
     // Mode Observe promises nothing, and a recovery cannot finish while the store cannot be tested.
-    let has_other_cause =
-        boundary.spec.observes() || seen.proof.is_none() && findings.unproven().is_some();
+    // A user can recover a guard that stands but has no proof, such as an outdated one.
+    let awaits_user = seen.stands && matches!(recoverer, Some(Recoverer::User(_)));
+    let has_other_cause = boundary.spec.observes()
+        || seen.proof.is_none() && findings.unproven().is_some() && !awaits_user;
     let Some(RequiredRecovery { cause, .. }) = known.recovery.as_ref().filter(|_| !has_other_cause)
     else {
         return;

@@ -1,7 +1,7 @@
 //! Renders the bodies of a guard's functions: selects each one's template, and fills in its optional fragments.
 //!
-//! Start with [`GuardTemplate::body`]. A guard is recognised by the hash of its bodies, so the text that an earlier
-//! [`Version`] renders must never change.
+//! Start with [`GuardTemplate::body`]. A guard is recognised by the hash of its bodies, so any change of
+//! the text makes every installed guard outdated.
 
 use fencedlock_core::api::GuardMode;
 
@@ -9,8 +9,12 @@ use super::{
     check_protocol::AWAIT_ENFORCE,
     layout::Checks,
     names::{CHECK_KEY, CONDITION, ENTER, SWEEP, TAKE, TAKE_KEY},
-    template::{GuardTemplate, IGNORE_ERRORS, Version},
+    template::{GuardTemplate, IGNORE_ERRORS},
 };
+
+/// The part of the trigger function that depends on the shared tables and on `sharedWith`.
+pub(super) const ADMIT_OTHER_WRITERS: &str =
+    include_str!("../sql/fragments/admit_other_writers.plpgsql");
 
 /// Without triggers, a take is the evidence that the workers use the guard.
 const RECORD_TAKE: &str = concat!(
@@ -36,19 +40,9 @@ const CLAIM_IS_CURRENT: &str = "(select count(*) = 1 and bool_and(hashtextextend
     @prefix@))";
 
 impl GuardTemplate {
-    /// The template of a function's body, for this guard's mode, kind of fence and version.
+    /// The template of a function's body, for this guard's mode and kind of fence.
     fn body_template(&self, function: &str) -> &'static str {
-        let is_oldest = self.version == Version::Of5c6c9cb;
         match (function, self.mode, self.has_keys()) {
-            ("guard", GuardMode::Enforce, true) if is_oldest => {
-                include_str!("../sql/previous/keys_guard_enforce.plpgsql")
-            }
-            ("judge", GuardMode::Enforce, false) if is_oldest => {
-                include_str!("../sql/previous/judge_enforce.plpgsql")
-            }
-            ("judge", GuardMode::Enforce, true) if is_oldest => {
-                include_str!("../sql/previous/keys_judge_enforce.plpgsql")
-            }
             ("guard", GuardMode::Enforce, false) => include_str!("../sql/guard_enforce.plpgsql"),
             ("guard", GuardMode::Observe, false) => include_str!("../sql/guard_observe.plpgsql"),
             ("guard", GuardMode::Enforce, true) => {
@@ -61,30 +55,18 @@ impl GuardTemplate {
             ("judge", GuardMode::Enforce, true) => {
                 include_str!("../sql/keys/judge_enforce.plpgsql")
             }
-            ("judge", GuardMode::Observe, _) if self.version < Version::Of92b3672 => {
-                include_str!("../sql/previous/judge_observe.plpgsql")
-            }
             ("judge", GuardMode::Observe, _) => include_str!("../sql/judge_observe.plpgsql"),
             ("reset", _, false) => include_str!("../sql/reset.plpgsql"),
             ("reset", _, true) => include_str!("../sql/keys/reset.plpgsql"),
-            (TAKE, ..) if self.version < Version::Of92b3672 => {
-                include_str!("../sql/previous/take.plpgsql")
-            }
             (TAKE, ..) => include_str!("../sql/take.plpgsql"),
             (CHECK_KEY, _, true) => include_str!("../sql/keys/check_key.plpgsql"),
             (CHECK_KEY, _, false) => "begin return null; end",
             (CONDITION, ..) => include_str!("../sql/condition.plpgsql"),
-            (ENTER, GuardMode::Enforce, _) if self.version < Version::Current => {
-                include_str!("../sql/previous/enter_enforce.plpgsql")
-            }
             (ENTER, GuardMode::Enforce, _) => {
                 include_str!("../sql/transactions/enter_enforce.plpgsql")
             }
             (ENTER, GuardMode::Observe, _) => {
                 include_str!("../sql/transactions/enter_observe.plpgsql")
-            }
-            (SWEEP, ..) if self.version < Version::Of92b3672 => {
-                include_str!("../sql/previous/sweep.plpgsql")
             }
             (SWEEP, ..) => include_str!("../sql/keys/sweep.plpgsql"),
             ("ticket", ..) => include_str!("../sql/keys/ticket.plpgsql"),
@@ -131,65 +113,36 @@ impl GuardTemplate {
 
     /// The template text that replaces a line of a function's template, if the line names a fragment.
     fn fragment(&self, line: &str) -> Option<&'static str> {
-        let is_current = self.version == Version::Current;
-        let is_recent = self.version >= Version::Of92b3672;
-        let is_oldest = self.version == Version::Of5c6c9cb;
         let has_checked_claims = self.layout.checks != Checks::Triggers;
 
         let (is_needed, text) = match line {
-            "@admit_other_writers@" => (
-                self.layout.is_shared,
-                include_str!("../sql/fragments/admit_other_writers.plpgsql"),
-            ),
+            "@admit_other_writers@" => (self.layout.is_shared, ADMIT_OTHER_WRITERS),
             "@record_claim@" => (
                 self.has_other_writers(),
                 include_str!("../sql/fragments/record_claim.plpgsql"),
             ),
             "@record_claim_time@" => (
-                !is_oldest,
+                true,
                 include_str!("../sql/fragments/record_claim_time.plpgsql"),
             ),
             "@check_snapshot@" => (
-                !is_oldest,
+                true,
                 include_str!("../sql/fragments/check_snapshot.plpgsql"),
-            ),
-            "@and_is_in_snapshot@" => (
-                !is_oldest,
-                "     and exists (select from @schema@.@fence@ where claim = mine)\n",
             ),
             "@record_login@" => (true, include_str!("../sql/fragments/record_login.plpgsql")),
             "@admit_while_open@" => (
-                !is_oldest,
+                true,
                 include_str!("../sql/fragments/admit_while_open.plpgsql"),
             ),
             "@refuse_truncate@" => (
                 self.layout.has_key_column(),
                 include_str!("../sql/fragments/refuse_truncate.plpgsql"),
             ),
-            "@refuse_unclaimed@" if is_oldest => (
-                true,
-                include_str!("../sql/previous/refuse_unclaimed.plpgsql"),
-            ),
-            "@refuse_unclaimed@" if !is_recent => (
-                true,
-                include_str!("../sql/previous/refuse_unclaimed_812825b.plpgsql"),
-            ),
-            "@refuse_unclaimed@" if !is_current => (
-                true,
-                include_str!("../sql/previous/refuse_unclaimed_92b3672.plpgsql"),
-            ),
             "@refuse_unclaimed@" => (
                 true,
                 include_str!("../sql/fragments/refuse_unclaimed.plpgsql"),
             ),
-            "@ignore_errors@" => (
-                self.mode == GuardMode::Observe && (is_recent || self.has_keys()),
-                IGNORE_ERRORS,
-            ),
-            "@check_key_snapshot@" => (
-                is_recent,
-                include_str!("../sql/fragments/check_key_snapshot.plpgsql"),
-            ),
+            "@ignore_errors@" => (self.mode == GuardMode::Observe, IGNORE_ERRORS),
             "@require_checks@" => (
                 has_checked_claims,
                 include_str!("../sql/fragments/require_checks.plpgsql"),
@@ -198,27 +151,14 @@ impl GuardTemplate {
                 true,
                 include_str!("../sql/fragments/count_refused_take.plpgsql"),
             ),
-            "@recover@" => (is_current, include_str!("../sql/fragments/recover.plpgsql")),
-            "@report_claim_state@" => (
-                is_current,
-                include_str!("../sql/fragments/report_claim_state.plpgsql"),
-            ),
-            "@declare_terminated@" => (is_current, "  terminated int[] := '{}';\n"),
-            "@terminate_owner@" | "@terminate_key_owner@" if is_current => {
-                (true, include_str!("../sql/fragments/terminate.plpgsql"))
-            }
-            "@terminate_owner@" => (true, "            perform pg_terminate_backend(blocker);\n"),
-            "@terminate_key_owner@" => (
-                true,
-                "          perform pg_terminate_backend(blocker.pid);\n",
-            ),
+            "@terminate@" => (true, include_str!("../sql/fragments/terminate.plpgsql")),
             "@await_enforce@" => (true, AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
             "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
             "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
             "@and_is_entry_recorded@" => (self.layout.lists_no_tables(), AND_IS_ENTRY_RECORDED),
             // A SELECT from the sequence takes a weaker lock than the guard does.
-            "@and_is_lock_of_guard@" => (is_recent, "       and l.mode = 'RowExclusiveLock'\n"),
+            "@and_is_lock_of_guard@" => (true, "       and l.mode = 'RowExclusiveLock'\n"),
             _ => return None,
         };
         Some(if is_needed { text } else { "" })

@@ -11,12 +11,13 @@ use k8s_openapi::jiff::Timestamp;
 use tokio_postgres::types::Oid;
 
 use super::{
+    bodies::ADMIT_OTHER_WRITERS,
     check_protocol::SharedChecks,
     failure,
     layout::Checks,
     names::{FUNCTIONS, OPENED, ObjectNames},
     tables::{GuardedTable, KeyCheck, MissingTable},
-    template::{Epochs, GuardTemplate, IGNORE_ERRORS, Version},
+    template::{Epochs, GuardTemplate, IGNORE_ERRORS},
 };
 
 /// The entry in the fence's list of guarded tables for a declared table that did not exist at installation.
@@ -145,8 +146,8 @@ pub(crate) struct InstalledGuard {
     pub missing: Vec<MissingTable>,
     /// The shared tables that still have the guard, although they are no longer declared.
     pub(crate) undeclared: Vec<Oid>,
-    /// Whether the canary has the same guard.
-    pub(super) has_canary: bool,
+    /// Whether the guard and its canary are both what the template renders.
+    pub(crate) has_canary: bool,
 }
 
 /// The generation of a manually installed guard.
@@ -181,10 +182,15 @@ impl Declaration {
 }
 
 impl FenceRecord {
+    /// Whether the script of `fencedlock guard print` installed the guard.
+    pub(crate) const fn is_manual(&self) -> bool {
+        self.generation == MANUAL_GENERATION
+    }
+
     /// Whether the guard was installed for this declaration. A manually installed guard serves every
     /// declaration.
     pub(crate) fn serves(&self, declaration: &Declaration) -> bool {
-        self.generation == MANUAL_GENERATION
+        self.is_manual()
             || self.boundary_uid == declaration.uid && self.generation == declaration.generation
     }
 
@@ -213,7 +219,7 @@ impl FenceRecord {
     pub(crate) fn needs_adoption(&self, uid: &str) -> bool {
         match self.open_state {
             OpenState::Unsupported => false,
-            OpenState::Closed => self.generation == MANUAL_GENERATION && self.boundary_uid != uid,
+            OpenState::Closed => self.is_manual() && self.boundary_uid != uid,
             OpenState::Open | OpenState::Closing => true,
         }
     }
@@ -300,8 +306,7 @@ impl InstalledGuard {
         }
 
         let is_up_to_date = is_current && self.hash == Some(template.expected_hash());
-        let is_for_declaration =
-            is_up_to_date || is_current && self.earlier_template(template).is_some();
+        let is_for_declaration = is_up_to_date || is_current && self.is_made_for(template);
         differences.altered.extend(self.failure());
         if is_for_declaration && template.has_keys() && record.keys.is_none() {
             differences
@@ -311,7 +316,6 @@ impl InstalledGuard {
 
         // Triggers rely on neither function, and another role may own them.
         let lacks_checks = template.has_keys()
-            && template.version >= Version::Of92b3672
             && record.keys.is_some_and(|keys| match keys.shared_checks {
                 SharedChecks::Missing => true,
                 SharedChecks::Altered => template.layout.checks != Checks::Triggers,
@@ -351,7 +355,7 @@ impl InstalledGuard {
     /// Adds the tables whose triggers are missing or altered to `differences`.
     ///
     /// `is_current`: the guard was installed for this declaration. `is_for_declaration`: in addition, its functions
-    /// are those that this version or an earlier one renders.
+    /// were [made for](Self::is_made_for) it.
     fn compare_triggers(
         &self,
         template: &GuardTemplate,
@@ -450,12 +454,43 @@ impl InstalledGuard {
         })
     }
 
-    /// The template of the earlier version that renders the installed functions.
-    pub(crate) fn earlier_template(&self, template: &GuardTemplate) -> Option<GuardTemplate> {
-        let hash = self.hash.as_ref()?;
-        template
-            .earlier_versions()
-            .find(|earlier| earlier.expected_hash() == *hash)
+    /// Whether the functions are intact, and were installed by any version for the template's mode, kind of fence and
+    /// shared tables. These decide what the triggers must be. A manually installed guard records no declaration, so
+    /// only its functions tell an altered trigger from one that predates a change of the spec.
+    fn is_made_for(&self, template: &GuardTemplate) -> bool {
+        let has_same_sharing = if template.layout.is_shared {
+            self.body_contains("guard", &template.fill(ADMIT_OTHER_WRITERS, &[]))
+        } else {
+            !self.body_contains("guard", "-- Shared tables")
+        };
+
+        self.mode(template) == Some(template.mode)
+            && self.body_contains("guard", &template.names.object("keys")) == template.has_keys()
+            && has_same_sharing
+    }
+
+    /// The fence's row, if the guard is intact and covers the declared tables, but its functions differ from the
+    /// template's. Such a guard keeps refusing former owners, and only lacks an upgrade.
+    pub(crate) fn outdated_record(
+        &self,
+        template: &GuardTemplate,
+        declaration: &Declaration,
+    ) -> Option<&FenceRecord> {
+        self.record.as_ref().filter(|record| {
+            record.serves(declaration)
+                && record.takes.are_enabled == (template.epochs == Epochs::Tokens)
+                && self.hash != Some(template.expected_hash())
+                && self.is_made_for(template)
+                && self.failure().is_none()
+                && !self.lacks_trigger()
+                && self.undeclared.is_empty()
+        })
+    }
+
+    /// Whether `activate` of a guard with keys has the branch that recovers from a failover. Up to stored format 5,
+    /// only `spec.epochFloor` voids the claims.
+    pub(crate) fn can_void_claims(&self) -> bool {
+        self.body_contains("activate", "if holder is null then")
     }
 
     /// Describes a missing relation without which the guard cannot run.
@@ -524,27 +559,9 @@ impl InstalledGuard {
         tables
     }
 
-    /// Whether the guard and its canary are both exactly what the template renders.
-    pub(crate) fn is_as_rendered(&self, template: &GuardTemplate) -> bool {
-        self.has_canary && self.hash == Some(template.expected_hash())
-    }
-
     /// Whether a table, partition or child has no intact trigger.
     pub(crate) fn lacks_trigger(&self) -> bool {
         self.tables.iter().any(GuardedTable::needs_trigger)
-    }
-
-    /// Whether an earlier version's script installed the declared guard for a Lease.
-    pub(crate) fn is_earlier_manual_guard(&self, template: &GuardTemplate) -> bool {
-        let is_earlier = |record: &FenceRecord| {
-            record.generation == MANUAL_GENERATION
-                && !record.records_roles
-                && !record.takes.are_enabled
-        };
-        self.record.as_ref().is_some_and(is_earlier)
-            && template.epochs == Epochs::Operator
-            && self.mode(template) == Some(template.mode)
-            && !self.lacks_trigger()
     }
 
     /// Fails if a declared table is missing.

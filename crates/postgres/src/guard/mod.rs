@@ -27,4 +27,4 @@ mod transaction;
 pub(crate) use installed::{Declaration, Differences, FenceRecord, InstalledGuard, RefusedWriter};
 pub(crate) use reading::{installed_hash, read, read_record, read_without_canary};
 pub(crate) use tables::GuardedTable;
-pub(crate) use template::{Epochs, GuardTemplate, Version};
+pub(crate) use template::{Epochs, GuardTemplate};

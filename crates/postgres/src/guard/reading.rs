@@ -26,14 +26,8 @@ pub(crate) async fn read(
 
     let canary = template.for_canary();
     let (canary_tables, missing) = tables::read(reader, &canary).await?;
-    // In earlier versions, a guard and its canary have the same hash.
-    let is_current = installed.hash == Some(template.expected_hash());
-    let expected = if is_current {
-        Some(canary.expected_hash())
-    } else {
-        installed.hash.clone()
-    };
-    let is_same = expected.is_some() && installed_hash(reader, &canary).await? == expected;
+    let is_same = installed.hash == Some(template.expected_hash())
+        && installed_hash(reader, &canary).await? == Some(canary.expected_hash());
 
     // A table that was renamed keeps its guard until the declaration is corrected.
     let undeclared = if installed.missing.is_empty() {

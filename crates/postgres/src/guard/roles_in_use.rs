@@ -10,7 +10,7 @@ use fencedlock_store::StoreError;
 use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTemplate};
 use crate::Session;
 
-/// What [`check`] found.
+/// What [`record_and_evaluate`] found.
 pub(crate) struct RolesInUse {
     /// The limit `WriterNotSeen`, if it applies.
     pub(crate) limit: Option<Finding>,
@@ -23,8 +23,9 @@ const SETTLED: RolesInUse = RolesInUse {
     is_settled: true,
 };
 
-/// Records the roles that are in use.
-pub(crate) async fn check(
+/// Stores in the guard's sequences which writer role or exempt role is in use. Returns the limit `WriterNotSeen` if only
+/// an exempt role has been.
+pub(crate) async fn record_and_evaluate(
     session: &Session,
     template: &GuardTemplate,
     spec: &PostgresBoundary,

@@ -12,7 +12,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
     check_protocol::{NO_OWNER, SHARED_ENTER, SHARED_TAKE_CHECKED, SharedChecks},
-    layout::{Checks, Layout, nullable_text},
+    layout::{Layout, nullable_text},
     names::{
         CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames,
         RELATIONS, ROLE_SEQUENCES, SCHEMA, SLOTS, SWEEP, TAKE, TAKE_KEY,
@@ -44,20 +44,6 @@ impl Epochs {
     }
 }
 
-/// The versions whose functions the template renders. An operator that may not upgrade a guard recognises it by them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Version {
-    /// It cannot be opened, records no time of the last claim, and admits an old snapshot under a single fence.
-    Of5c6c9cb,
-    /// It refuses the same writes as the current one. Its `take` may terminate a reader of the guard's sequences, and it
-    /// checks no transactions.
-    Of812825b,
-    /// A crash raises its count of refusals, its takes report no termination, it does not tell the state of a claim, and only
-    /// `spec.epochFloor` voids its keys' claims.
-    Of92b3672,
-    Current,
-}
-
 /// The end of a function that lets no error reach the writer.
 pub(super) const IGNORE_ERRORS: &str = "exception when others then return null;\n";
 
@@ -86,7 +72,6 @@ pub struct GuardTemplate {
     pub(crate) patience: Duration,
     /// Text replacements with which tests inject defects into the functions.
     pub(crate) defects: Defects,
-    pub version: Version,
 }
 
 /// Pairs of template text and its replacement.
@@ -116,21 +101,7 @@ impl GuardTemplate {
             epochs: Epochs::Operator,
             patience: Duration::ZERO,
             defects: Vec::new(),
-            version: Version::Current,
         }
-    }
-
-    /// The templates with which earlier versions installed the same declaration, newest first.
-    pub(crate) fn earlier_versions(&self) -> impl Iterator<Item = Self> {
-        let versions = [Version::Of92b3672, Version::Of812825b, Version::Of5c6c9cb].into_iter();
-        versions
-            .filter(|version| {
-                *version == Version::Of92b3672 || self.layout.checks == Checks::Triggers
-            })
-            .map(|version| Self {
-                version,
-                ..self.clone()
-            })
     }
 
     /// The template of the canary's guard.
@@ -341,7 +312,6 @@ impl GuardTemplate {
             TAKE => self.epochs == Epochs::Tokens,
             CHECK_KEY => self.layout.has_key_column(),
             CONDITION => self.has_other_writers(),
-            ENTER => self.has_keys() && self.version >= Version::Of92b3672,
             _ => self.has_keys(),
         };
         FUNCTIONS
@@ -613,6 +583,7 @@ fn interval(duration: Duration) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::guard::layout::Checks;
 
     fn template(names: ObjectNames, mode: GuardMode) -> GuardTemplate {
         GuardTemplate {

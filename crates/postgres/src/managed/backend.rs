@@ -21,7 +21,7 @@ use crate::{
     connection::settings::ConnectionConfig,
     guard,
     guard::{
-        Epochs, GuardTemplate, Version, install::InstallError, layout::Layout, names::ObjectNames,
+        Epochs, GuardTemplate, install::InstallError, layout::Layout, names::ObjectNames,
         script::installation, template::Defects,
     },
     monitor::snapshot::PolledBoundary,
@@ -161,7 +161,6 @@ impl Postgres {
             epochs,
             patience: self.patience(),
             defects: self.defects.clone(),
-            version: Version::Current,
         }
     }
 
@@ -285,7 +284,6 @@ pub(crate) fn script_template(
         epochs,
         patience: sql_rules::patience(spec.patience),
         defects: Vec::new(),
-        version: Version::Current,
     }
 }
 

@@ -1,9 +1,8 @@
 //! Proves a managed guard: compares it with the declaration, and changes or probes it for the phases in `examiner`.
 
-use std::{borrow::Cow, time::Duration};
+use std::time::Duration;
 
 use fencedlock_core::{
-    api::GuardMode,
     epoch::{Epoch, EpochFloor},
     util::text::examples,
 };
@@ -24,9 +23,7 @@ use crate::{
     audit::{event_triggers, sharing::Sharing},
     connection::settings::ConnectionConfig,
     guard,
-    guard::{
-        Epochs, GuardTemplate, Version, checked, failure, failure::Repair, install, keys, opening,
-    },
+    guard::{Epochs, GuardTemplate, checked, failure, failure::Repair, install, keys, opening},
     proof::{canary, probes, transaction_probes},
     sql_error,
 };
@@ -108,7 +105,7 @@ impl Postgres {
             session,
             target,
             since,
-            template: Cow::Borrowed(&template),
+            template: &template,
             installed,
             examination: &mut report,
         };
@@ -127,7 +124,7 @@ impl Postgres {
         let Err(error) = result else {
             return Ok(report);
         };
-        report.voids_proof = contradicts_proof;
+        report.voids_proof |= contradicts_proof;
         let keep = sql_rules::keep_partial(request, &report, has_guard);
         report.interrupted(error, keep)
     }
@@ -205,62 +202,6 @@ impl Postgres {
         ))
     }
 
-    /// Installs or upgrades the guard. If the server refuses, or the guard is `withheld`, and an earlier
-    /// version's guard is sufficient, keeps that one and returns the template to prove it with.
-    pub(super) async fn install_or_keep(
-        &self,
-        session: &mut Session,
-        template: &GuardTemplate,
-        installed: &guard::InstalledGuard,
-        withheld: Option<String>,
-    ) -> Result<Option<GuardTemplate>, ExamineError> {
-        let result = match withheld {
-            Some(refusal) => Err(StoreError::refused(refusal)),
-            None => self.install(session, template).await,
-        };
-
-        let cause = match result {
-            Err(StoreError::Refused(cause)) => cause,
-            result => return Ok(result.map(|()| None)?),
-        };
-        if let Some(failure) = installed.failure() {
-            return Err(ExamineError::VoidsProof(
-                cause.refusal(format!("{failure}, and {cause}")),
-            ));
-        }
-
-        let previous = match installed.earlier_template(template) {
-            Some(earlier) => {
-                let installed = guard::read(session.reader(), &earlier).await?;
-                (!installed
-                    .differences(&earlier, &self.declaration)
-                    .is_incomplete)
-                    .then_some(earlier)
-            }
-            None => None,
-        };
-        let oldest = || {
-            template
-                .earlier_versions()
-                .last()
-                .filter(|_| installed.is_earlier_manual_guard(template))
-        };
-        let Some(previous) = previous.or_else(oldest) else {
-            return Err(StoreError::Refused(cause).into());
-        };
-
-        if previous.version == Version::Of5c6c9cb
-            && self.mode == GuardMode::Enforce
-            && !template.has_keys()
-        {
-            return Err(ExamineError::VoidsProof(cause.refusal(format!(
-"the guard is from an earlier version, which admits an owner whose snapshot is older than its \
-                 epoch, and {cause}"
-            ))));
-        }
-        Ok(Some(previous))
-    }
-
     /// Probes the real tables and the canary, and adds the results to `examination`.
     pub(super) async fn probe(
         &self,
@@ -303,9 +244,9 @@ impl Postgres {
             (results, outcome)
         };
 
-        // Boundaries with equal canaries share one run of the probes. A guard that differs from its template, such
-        // as that of an earlier version, shares it with no other.
-        let guard = if installed.is_as_rendered(template) {
+        // Boundaries with equal canaries share one run of the probes. A guard that differs from its template shares
+        // it with no other.
+        let guard = if installed.has_canary {
             template.canary_kind()
         } else {
             self.names.boundary.clone()
@@ -341,7 +282,8 @@ impl Postgres {
         }
     }
 
-    async fn install(
+    /// Installs, upgrades or repairs the guard.
+    pub(super) async fn install(
         &self,
         session: &mut Session,
         template: &GuardTemplate,

@@ -1,13 +1,11 @@
 //! The phases of a managed guard's proof, in the order in which [`Examiner::run`] calls them.
 
-use std::borrow::Cow;
-
 use fencedlock_core::{
     api::{GuardMode, conditions::reason},
     epoch::EpochFloor,
 };
-use fencedlock_rules::finding::{Obstacle, Reason};
-use fencedlock_store::{Examination, ExamineError, StoreError, side_effect::SideEffect, sql_rules};
+use fencedlock_rules::finding::{Finding, Obstacle, Reason};
+use fencedlock_store::{Examination, ExamineError, StoreError, sql_rules};
 use tokio::time::Instant;
 
 use super::{audit::GuardAudit, backend::Postgres};
@@ -20,8 +18,8 @@ use crate::{
     connection::settings::ConnectionConfig,
     guard,
     guard::{
-        Epochs, GuardTemplate, Version, activate, checked, install, keys, observed, opening,
-        roles_in_use, termination,
+        Epochs, GuardTemplate, activate, checked, install, keys, observed, opening, roles_in_use,
+        termination,
     },
     monitor::snapshot::{Digests, digest},
     proof::takes,
@@ -34,8 +32,8 @@ pub(super) struct Examiner<'a> {
     pub(super) target: &'a ConnectionConfig,
     /// The reads of other proofs that began at or after this time may be used.
     pub(super) since: Instant,
-    /// The declared guard, or that of an earlier version if it cannot be upgraded.
-    pub(super) template: Cow<'a, GuardTemplate>,
+    /// The declared guard.
+    pub(super) template: &'a GuardTemplate,
     pub(super) installed: guard::InstalledGuard,
     pub(super) examination: &'a mut Examination,
 }
@@ -99,7 +97,7 @@ impl Examiner<'_> {
         self.apply_floor(floor).await?;
 
         self.installed.require_tables()?;
-        keys::require_key_columns(&self.template, &self.installed)
+        keys::require_key_columns(self.template, &self.installed)
             .map_err(ExamineError::VoidsProof)?;
 
         self.inspect_server(&audit)
@@ -108,7 +106,7 @@ impl Examiner<'_> {
         self.report_sharing_limit(&audit).await;
 
         if is_sound {
-            takes::check_execute_privilege(self.session, &self.template).await?;
+            takes::check_execute_privilege(self.session, self.template).await?;
         }
         self.read_guard_state().await?;
         self.maintain_keys(is_sound).await?;
@@ -133,19 +131,19 @@ impl Examiner<'_> {
         self.examination.findings.extend(with_fix.unwrap_or(limit));
     }
 
-    /// Probes a sound guard in mode Enforce. In mode Observe, reads the writers that the guard has counted instead.
+    /// Probes a sound, current guard in mode Enforce. In mode Observe, reads the writers that the guard has counted instead.
     async fn probe_or_count_writers(
         &mut self,
         audit: &GuardAudit,
         is_sound: bool,
     ) -> Result<(), ExamineError> {
         let backend = self.backend;
-        let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+        let (session, template, installed) = (&*self.session, self.template, &self.installed);
 
         if backend.mode == GuardMode::Observe {
             self.examination.observed_writers =
                 observed::writers(session, template, &installed.tables).await?;
-        } else if is_sound {
+        } else if is_sound && self.examination.findings.unproven().is_none() {
             activate::ensure_replicated(self.session).await?;
             let target = (self.target, self.since);
             backend
@@ -184,7 +182,7 @@ impl Examiner<'_> {
 
     /// Reads the installed guard again, after a step has changed it.
     async fn reread(&mut self) -> Result<(), StoreError> {
-        self.installed = guard::read(self.session.reader(), &self.template).await?;
+        self.installed = guard::read(self.session.reader(), self.template).await?;
         Ok(())
     }
 
@@ -197,7 +195,7 @@ impl Examiner<'_> {
         let audit = GuardAudit::read(
             self.session,
             facts,
-            &self.template,
+            self.template,
             declared,
             &self.installed,
         )
@@ -210,12 +208,9 @@ impl Examiner<'_> {
         let Postgres {
             database, names, ..
         } = self.backend;
-        let shared = install::conflicting_guard(
-            &self.session.client,
-            &self.template,
-            &self.installed.tables,
-        )
-        .await?;
+        let shared =
+            install::conflicting_guard(&self.session.client, self.template, &self.installed.tables)
+                .await?;
 
         self.examination.findings.add(&Reason::TargetShared, shared);
         self.examination.others = database
@@ -228,35 +223,29 @@ impl Examiner<'_> {
     async fn install(&mut self, is_sound: bool) -> Result<(), ExamineError> {
         let backend = self.backend;
         let publication =
-            Publication::find(self.session, &self.template, &backend.accepted_effects).await?;
+            Publication::find(self.session, self.template, &backend.accepted_effects).await?;
         if is_sound
             && self
                 .installed
-                .differences(&self.template, &backend.declaration)
+                .differences(self.template, &backend.declaration)
                 .is_incomplete
         {
             let withheld = publication.as_ref().and_then(Publication::obstacle);
-            let refusal = withheld.map(SideEffect::refusal);
-            let outcome = backend
-                .install_or_keep(self.session, &self.template, &self.installed, refusal)
-                .await;
+            let outcome = match withheld {
+                Some(effect) => Err(StoreError::refused(effect.refusal())),
+                None => backend.install(self.session, self.template).await,
+            };
 
             match (outcome, withheld) {
+                (Ok(()), _) => self.reread().await?,
+                (Err(refusal @ StoreError::Refused(_)), _) if self.keep_outdated(&refusal) => {}
                 (Err(_), Some(effect)) => {
                     self.examination
                         .withhold(effect, self.installed.has_guard());
                     return Ok(());
                 }
                 (Err(error), None) => return self.explain_failed_installation(error).await,
-                (Ok(None), _) => {}
-                (Ok(Some(kept)), _) => {
-                    self.examination
-                        .findings
-                        .add_notes([earlier_version_note(&kept)]);
-                    self.template = Cow::Owned(kept);
-                }
             }
-            self.reread().await?;
         }
 
         self.examination
@@ -265,12 +254,37 @@ impl Examiner<'_> {
         Ok(())
     }
 
+    /// If the guard only lacks the upgrade that was refused, reports that it cannot be proven, and returns true. The
+    /// attempt then continues without probes, because the guard's floor, keys and counts still need their upkeep.
+    fn keep_outdated(&mut self, refusal: &StoreError) -> bool {
+        let declaration = &self.backend.declaration;
+        let Some(record) = self.installed.outdated_record(self.template, declaration) else {
+            return false;
+        };
+
+        let message = if record.is_manual() {
+            format!(
+                "the manually installed guard is from an earlier version or spec, so it cannot be proven: apply the \
+                 output of `fencedlock guard print{}` again",
+                self.template.epochs.print_flag()
+            )
+        } else {
+            format!("the guard is outdated, and {refusal}")
+        };
+
+        // The operator's own upgrade may succeed at the next attempt, so the last proof counts until it expires. That
+        // does not hold for a guard without the snapshot check.
+        self.examination.voids_proof |= record.is_manual() || !record.records_claim_time;
+        let fault = refusal.fault().filter(|_| !record.is_manual());
+        self.examination
+            .findings
+            .push(Finding::failed_check(message, fault));
+        true
+    }
+
     /// Names an extension or event trigger that may be the cause.
-    async fn explain_failed_installation(
-        &mut self,
-        error: ExamineError,
-    ) -> Result<(), ExamineError> {
-        if let Some(cause) = hypertables::obstacle(&self.template, &self.installed.tables) {
+    async fn explain_failed_installation(&mut self, error: StoreError) -> Result<(), ExamineError> {
+        if let Some(cause) = hypertables::obstacle(self.template, &self.installed.tables) {
             self.examination
                 .findings
                 .end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
@@ -278,15 +292,18 @@ impl Examiner<'_> {
             return Ok(());
         }
 
-        match error {
-            ExamineError::Inconclusive(error @ StoreError::Refused(_))
+        match (error, self.installed.failure()) {
+            (StoreError::Refused(cause), Some(failure)) => Err(ExamineError::VoidsProof(
+                cause.refusal(format!("{failure}, and {cause}")),
+            )),
+            (error @ StoreError::Refused(_), None)
                 if install::privilege_problems(self.session, &self.installed)
                     .await
                     .is_ok_and(|missing| missing.is_empty()) =>
             {
                 Err(event_triggers::explain(self.session, error).await.into())
             }
-            error => Err(error),
+            (error, _) => Err(error.into()),
         }
     }
 
@@ -314,7 +331,7 @@ impl Examiner<'_> {
             mode,
             ..
         } = self.backend;
-        let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+        let (session, template, installed) = (&*self.session, self.template, &self.installed);
 
         let guard = self
             .backend
@@ -339,7 +356,7 @@ impl Examiner<'_> {
 
         if let Some(record) = &installed.record {
             findings.extend(
-                roles_in_use::check(session, template, spec, record)
+                roles_in_use::record_and_evaluate(session, template, spec, record)
                     .await?
                     .limit,
             );
@@ -351,7 +368,7 @@ impl Examiner<'_> {
 
     /// Adds the guard's hash, fence and refusal counts, and whether a stalled owner can be terminated.
     async fn read_guard_state(&mut self) -> Result<(), StoreError> {
-        let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+        let (session, template, installed) = (&*self.session, self.template, &self.installed);
         let (examination, record) = (&mut *self.examination, installed.record.as_ref());
         examination.guard = installed.hash.clone().unwrap_or_default();
         examination.fence = installed.fence(&template.names);
@@ -398,7 +415,7 @@ impl Examiner<'_> {
 
         if is_sound {
             let retention = sql_rules::key_retention(self.backend.spec.key_retention);
-            let failure = keys::sweep(self.session, &self.template, retention)
+            let failure = keys::sweep(self.session, self.template, retention)
                 .await
                 .err();
             let note = failure.map(|error| format!("expired keys were not deleted: {error}"));
@@ -407,38 +424,8 @@ impl Examiner<'_> {
 
         self.examination
             .findings
-            .add_notes(checked::unchecked_claims(self.session, &self.template).await?);
-        self.examination.keys = Some(keys::summary(self.session, &self.template, record).await?);
+            .add_notes(checked::unchecked_claims(self.session, self.template).await?);
+        self.examination.keys = Some(keys::summary(self.session, self.template, record).await?);
         Ok(())
     }
-}
-
-/// Says what an earlier version's guard lacks, and how to upgrade it.
-fn earlier_version_note(template: &GuardTemplate) -> String {
-    let defect = match (template.version, template.epochs) {
-        (Version::Of92b3672, Epochs::Database) => {
-            "needs `fencedlock recover` after a failover, and counts a crash as refused writes"
-        }
-        (Version::Of92b3672, _) => "counts a crash of the server as refused writes",
-        (Version::Of5c6c9cb, Epochs::Database) => {
-            "cannot be opened and records no time of the last claim"
-        }
-        (Version::Of5c6c9cb, _) => {
-            "cannot be opened, records no time of the last claim and does not count writes from a snapshot older \
-             than their epoch"
-        }
-        _ if template.mode == GuardMode::Observe => {
-            "changes lastval() in the sessions whose writes it counts"
-        }
-        (_, Epochs::Operator) => "makes a takeover wait for more readers of its sequences",
-        (_, Epochs::Tokens) => "may terminate a transaction that has only read its sequences",
-        (_, Epochs::Database) => {
-            "refuses a snapshot that is older than its take with FL002 instead of 40001"
-        }
-    };
-
-    format!(
-        "the guard is from an earlier version, which {defect}: apply the output of `fencedlock guard print{}` again",
-        template.epochs.print_flag()
-    )
 }

@@ -42,13 +42,14 @@ impl Postgres {
 
         let template = self.template(session, epochs);
         let installed = guard::read_without_canary(session.reader(), &template).await?;
-        let is_current = installed.hash == Some(template.expected_hash());
-        if !is_current && installed.earlier_template(&template).is_none() {
+        if !installed.is_intact(&template) {
             return Err(guard_is_lost());
         }
 
         match epochs {
-            Epochs::Database if is_current => self.void_keys(session, floor).await?,
+            Epochs::Database if installed.can_void_claims() => {
+                self.void_keys(session, floor).await?
+            }
             Epochs::Database => return Ok(Recovery::Unsupported),
             Epochs::Tokens | Epochs::Operator => {
                 self.raise_floor(session, &record, floor_for_tokens(&record, floor))

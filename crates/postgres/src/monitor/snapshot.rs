@@ -133,7 +133,7 @@ impl PolledBoundary {
         };
 
         let RolesInUse { limit, is_settled } =
-            roles_in_use::check(session, template, &self.spec, record).await?;
+            roles_in_use::record_and_evaluate(session, template, &self.spec, record).await?;
         let no_claim_seen = sharing::no_claim_seen(template, record);
         let obstacle = termination::obstacle(session, &template.names, &self.spec, record).await?;
         let limits = (limit.is_some(), no_claim_seen.is_some(), &obstacle);
@@ -147,8 +147,14 @@ impl PolledBoundary {
             record.keys,
         );
 
-        let has_no_limit = limit.is_none() && obstacle.is_none();
-        let indicators = self.indicators(installed, record, mode, has_no_limit);
+        let expected = GuardTemplate {
+            operator: session.user.clone(),
+            ..template.clone()
+        };
+        let is_flawless = limit.is_none()
+            && obstacle.is_none()
+            && installed.hash == Some(expected.expected_hash());
+        let indicators = self.indicators(installed, record, mode, is_flawless);
 
         Ok(Snapshot {
             digests: Digests::of_guard(&(
@@ -164,14 +170,14 @@ impl PolledBoundary {
         })
     }
 
-    /// The counts and flags of an installed guard. `has_no_limit`: the writer roles are in use, and their sessions
-    /// can be terminated.
+    /// The counts and flags of an installed guard. `is_flawless`: it needs no upgrade, the writer roles are in use,
+    /// and their sessions can be terminated.
     fn indicators(
         &self,
         installed: &InstalledGuard,
         record: &FenceRecord,
         mode: Option<GuardMode>,
-        has_no_limit: bool,
+        is_flawless: bool,
     ) -> Indicators {
         let needs_repair = mode.is_none() || installed.lacks_trigger();
         let would_refuse = if mode == Some(GuardMode::Observe) {
@@ -196,8 +202,7 @@ impl PolledBoundary {
             confirms_status: !needs_repair
                 && installed.missing.is_empty()
                 && would_refuse == 0
-                && has_no_limit
-                && record.records_claim_time
+                && is_flawless
                 && !record.takes.are_enabled
                 && record.keys.is_none()
                 && !self.template.layout.is_shared,

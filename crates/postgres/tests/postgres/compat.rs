@@ -1,7 +1,9 @@
 //! Upgrades from the databases of earlier versions: no fence decreases, no guard admits a former owner at any
 //! point, and no SQL name is removed.
 
-use std::{cell::Cell, collections::BTreeSet, process::Command, time::Duration};
+use std::{
+    cell::Cell, collections::BTreeSet, ops::RangeInclusive, process::Command, time::Duration,
+};
 
 use fencedlock_client::ledger::{LedgerLocation, Roles};
 use fencedlock_core::api::{GuardMode, WriteBoundary};
@@ -10,8 +12,9 @@ use fencedlock_postgres::{
     ledger::read::{LedgerReader, OperationFilter as Operations},
     trigger,
 };
+use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
-    Activation, Backend, Change, ConnectionSource, ExamineError, ExamineRequest, MovedBy,
+    Activation, Backend, Change, ConnectionSource, Examination, ExamineRequest, MovedBy, Recovery,
 };
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
@@ -20,9 +23,55 @@ use fencedlock_test_servers::{
 };
 use fencedlock_testkit::{
     TIMEOUT, eventually,
-    stored::{self, StoredVersion, assert_none_removed, versions},
+    stored::{StoredVersion, assert_none_removed, versions},
 };
 use tokio_postgres::Client;
+
+/// The stored formats whose guards differ from those that this version installs.
+const OUTDATED: RangeInclusive<usize> = 1..=5;
+
+/// The samples of these stored formats. The first release has format 1.
+fn formats(range: RangeInclusive<usize>) -> Vec<StoredVersion> {
+    versions()[range.start() - 1..*range.end()].to_vec()
+}
+
+/// The request of a lock whose owners take the fence.
+fn taken_above(floor: u64) -> ExamineRequest {
+    ExamineRequest {
+        is_known: true,
+        moved_by: MovedBy::Owners {
+            floor,
+            newest: None,
+        },
+        ..ExamineRequest::default()
+    }
+}
+
+/// Asserts that the guard has no proof and no defect, and that the finding names the remedy.
+async fn assert_outdated(backend: &Postgres, request: &ExamineRequest) -> Examination {
+    let examined = backend.report(request).await.unwrap();
+    let refutes_proof = |finding: &Finding| finding.reason.refutes_proof();
+
+    assert!(!is_proven(&examined), "{examined:#?}");
+    assert!(
+        !examined.findings.iter().any(refutes_proof),
+        "{examined:#?}"
+    );
+    assert_eq!(examined.unfinished(), None);
+    assert!(
+        examined
+            .inconclusive()
+            .unwrap()
+            .contains("fencedlock guard print"),
+        "{examined:#?}"
+    );
+    examined
+}
+
+async fn assert_proven(backend: &Postgres, request: &ExamineRequest) {
+    let examined = backend.report(request).await.unwrap();
+    assert!(is_proven(&examined), "{examined:#?}");
+}
 
 /// A stored WriteBoundary of type Postgres.
 struct Guard {
@@ -191,10 +240,10 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
     }
 }
 
-/// A manually installed guard works unchanged, and the current version's script upgrades it.
+/// A manually installed guard works unchanged. If it is outdated, it has no proof until the current script is applied.
 #[tokio::test]
 async fn a_manually_installed_guard_keeps_working() {
-    for stored in versions() {
+    for (format, stored) in (1..).zip(versions()) {
         let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "stock-db");
         let backend = guard.backend(&db, "looker");
@@ -202,7 +251,20 @@ async fn a_manually_installed_guard_keeps_working() {
         let write = "update stock set pieces = pieces";
         assert_eq!(sqlstate(&former, write).await, "FL002");
         assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
+
+        let request = ExamineRequest::default();
+        if OUTDATED.contains(&format) {
+            let examined = assert_outdated(&backend, &request).await;
+            assert!(examined.voids_proof, "a stored proof must not count");
+            assert_eq!(examined.fence.unwrap().epoch.get(), 2);
+        } else {
+            assert_proven(&backend, &request).await;
+        }
+
+        let replaced = db.session_with_claim(&guard.claim("2@web-b")).await;
         assert_eq!(activate(&backend, 3, "web-c").await, Activation::Activated);
+        assert_eq!(sqlstate(&replaced, write).await, "FL002");
+
         probe_after_each_ddl(&db, &guard, write).await;
         reapply_manual_guard(&stored, &db).await;
         assert_eq!(unguarded_after(&db.admin).await, BTreeSet::new());
@@ -213,33 +275,57 @@ async fn a_manually_installed_guard_keeps_working() {
     }
 }
 
-/// The versions whose guards with one fence admit an owner whose snapshot is older than its epoch, and which
-/// cannot be opened.
-fn before_812825b() -> [StoredVersion; 3] {
-    ["3840fec", "76ee653", "5c6c9cb"].map(stored::version)
+#[tokio::test]
+async fn an_outdated_manual_guard_that_was_altered_is_reported() {
+    for stored in formats(OUTDATED) {
+        let guard = Guard::load(&stored, "stock-db");
+        let name = guard.with_ref(|id| trigger(id.namespace, id.boundary, id.lock));
+        let judge = format!("{}_judge", name.trim_start_matches("fencedlock_"));
+
+        for (change, expected) in [
+            (
+                format!("alter table stock disable trigger \"{name}\""),
+                "is disabled",
+            ),
+            (
+                format!("update pg_proc set prosrc = 'begin end' where proname = '{judge}'"),
+                "a function of the guard is missing or was altered",
+            ),
+        ] {
+            let db = stored_database::load(&stored, &[]).await;
+            db.admin.batch_execute(&change).await.unwrap();
+
+            let altered = examine(&guard.backend(&db, "looker")).await.guard_altered();
+            assert!(
+                altered.as_ref().is_some_and(|text| text.contains(expected)),
+                "{}: {altered:?}",
+                stored.version
+            );
+        }
+    }
 }
 
 #[tokio::test]
-async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
-    for stored in before_812825b() {
+async fn an_outdated_manual_guard_for_tokens_is_recovered() {
+    for stored in formats(4..=5) {
         let db = stored_database::load(&stored, &[]).await;
-        let backend = Guard::load(&stored, "stock-db").backend(&db, "looker");
-        let cause = match backend.report(&ExamineRequest::default()).await {
-            Err(ExamineError::VoidsProof(cause)) => cause.to_string(),
-            Ok(report) if report.voids_proof => report.unfinished().unwrap(),
-            other => panic!("{}: {other:#?}", stored.version),
-        };
-        assert!(
-            cause.contains("snapshot is older") && cause.contains("guard print"),
-            "{cause}"
-        );
+        run_as_owner(&db, &stored.text("token-guard.sql")).await;
+        let guard = Guard::load(&stored, "stock-db");
+        let owner = db.session_with_claim(&guard.claim("2@web-b")).await;
+        let write = "update stock set pieces = pieces";
+        assert_eq!(sqlstate(&owner, write).await, "ok");
+
+        let recovery = guard.backend(&db, "looker").recover(2_000_000).await;
+
+        assert_eq!(recovery, Ok(Recovery::Done));
+        assert_eq!(sqlstate(&owner, write).await, "FL002");
     }
 }
 
 /// Otherwise its stored proof would count until the next scheduled proof attempt.
 #[tokio::test]
 async fn the_first_poll_of_an_earlier_guard_requests_an_examination() {
-    for stored in before_812825b() {
+    for stored in formats(OUTDATED) {
         let db = stored_database::load(&stored, &[]).await;
         let backend = Guard::load(&stored, "import-db").backend(&db, "operator");
         let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
@@ -278,107 +364,108 @@ async fn while_writing(
     tokio::join!(load, upgrade);
 }
 
-/// Proves the guard, and returns whether it is still that of an earlier version.
-async fn is_proven_as_earlier_version(backend: &Postgres, request: &ExamineRequest) -> bool {
-    let examined = backend.examine_now(request).await.unwrap();
-    assert!(is_proven(&examined), "{examined:#?}");
-    examined
-        .notes()
-        .iter()
-        .any(|note| note.contains("earlier version"))
+/// A stored database whose guard has keys and shared tables. The operator may not upgrade it.
+struct Shop {
+    server: pg::Server,
+    admin: Client,
+    declared: WriteBoundary,
+    /// The sessions of a former owner, the current owner, and a role in `sharedWith`.
+    sessions: [Client; 3],
 }
 
-/// At first the operator may not upgrade the guard, as after a manual installation.
-async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
-    // The dump names its roles, and roles are server-wide.
-    let server = pg::Server::start(&stored.version, &[]);
-    let session = async |role| pg::connect(&server.url(role, "postgres")).await;
-    let admin = session("postgres").await;
-    let roles = "create role shop; create role job login password 'job'; create role web login password 'web'; \
-                 create role fencedlock login password 'fencedlock' in role job, web, pg_signal_backend";
-    admin.batch_execute(roles).await.unwrap();
-    let loaded = Command::new("psql")
-        .args([
-            "--no-psqlrc",
-            "--set=ON_ERROR_STOP=1",
-            "--dbname",
-            &server.url("postgres", "postgres"),
-            "--file",
-        ])
-        .arg(stored.dir.join("demo/postgres.sql"))
-        .output()
-        .unwrap();
-    assert!(loaded.status.success(), "{loaded:?}");
-    admin.batch_execute(SAME_TABLES).await.unwrap();
+impl Shop {
+    const WRITE: &str = "update orders set id = id";
 
-    let is_orders = |item: &serde_json::Value| {
-        item["kind"] == "WriteBoundary" && item["metadata"]["name"] == "orders"
-    };
-    let declared: WriteBoundary = serde_json::from_value(
-        stored
+    async fn load(stored: &StoredVersion, test: &str) -> Self {
+        // The dump names its roles, and roles are server-wide.
+        let server = pg::Server::start(&format!("{test}-{}", stored.version), &[]);
+        let session = async |role| pg::connect(&server.url(role, "postgres")).await;
+        let admin = session("postgres").await;
+        let roles = "create role shop; create role job login password 'job'; create role web login password 'web'; \
+                     create role fencedlock login password 'fencedlock' in role job, web, pg_signal_backend";
+        admin.batch_execute(roles).await.unwrap();
+
+        let loaded = Command::new("psql")
+            .args([
+                "--no-psqlrc",
+                "--set=ON_ERROR_STOP=1",
+                "--dbname",
+                &server.url("postgres", "postgres"),
+                "--file",
+            ])
+            .arg(stored.dir.join("demo/postgres.sql"))
+            .output()
+            .unwrap();
+        assert!(loaded.status.success(), "{loaded:?}");
+        admin.batch_execute(SAME_TABLES).await.unwrap();
+
+        let is_orders = |item: &serde_json::Value| {
+            item["kind"] == "WriteBoundary" && item["metadata"]["name"] == "orders"
+        };
+        let declared = stored
             .items("demo/objects.yaml")
             .into_iter()
-            .find(is_orders)
-            .unwrap(),
-    )
-    .unwrap();
-    let uid = declared.metadata.uid.unwrap();
-    let id = BoundaryRef {
-        namespace: "default",
-        boundary: "orders",
-        lock: "orders",
-        uid: &uid,
-        generation: 1,
-    };
-    let access = ConnectionSource::Given {
-        url: server.url("fencedlock", "postgres"),
-        authorities: None,
-    };
-    let backend = Postgres::new(
-        access,
-        id,
-        declared.spec.postgres.unwrap(),
-        GuardMode::Enforce,
-        Default::default(),
-    )
-    .with_database_epochs(true);
-    let moved_by = MovedBy::Owners {
-        floor: 0,
-        newest: None,
-    };
-    let request = ExamineRequest {
-        is_known: true,
-        moved_by,
-        ..ExamineRequest::default()
-    };
+            .find(is_orders);
+        let declared = serde_json::from_value(declared.unwrap()).unwrap();
 
-    let claims = stored.text("demo/claims.env");
-    let [former, owner, web] = [
-        session("job").await,
-        session("job").await,
-        session("web").await,
-    ];
-    for (client, name) in [(&former, "pg_old="), (&owner, "pg_new=")] {
-        let claim = claims
-            .lines()
-            .find_map(|line| line.strip_prefix(name))
-            .unwrap();
-        client
-            .batch_execute(&format!("set fencedlock.claim = {claim}"))
-            .await
-            .unwrap();
+        let claims = stored.text("demo/claims.env");
+        let sessions = [
+            session("job").await,
+            session("job").await,
+            session("web").await,
+        ];
+        for (client, name) in sessions.iter().zip(["pg_old=", "pg_new="]) {
+            let claim = claims
+                .lines()
+                .find_map(|line| line.strip_prefix(name))
+                .unwrap();
+            client
+                .batch_execute(&format!("set fencedlock.claim = {claim}"))
+                .await
+                .unwrap();
+        }
+
+        Self {
+            server,
+            admin,
+            declared,
+            sessions,
+        }
     }
-    let write = "update orders set id = id";
+
+    fn backend(&self) -> Postgres {
+        let id = BoundaryRef {
+            namespace: "default",
+            boundary: "orders",
+            lock: "orders",
+            uid: self.declared.metadata.uid.as_deref().unwrap(),
+            generation: 1,
+        };
+        let access = ConnectionSource::Given {
+            url: self.server.url("fencedlock", "postgres"),
+            authorities: None,
+        };
+        let spec = self.declared.spec.postgres.clone().unwrap();
+        Postgres::new(access, id, spec, GuardMode::Enforce, Default::default())
+            .with_database_epochs(true)
+    }
+}
+
+async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
+    let shop = Shop::load(stored, "upgrade").await;
+    let (backend, request) = (shop.backend(), taken_above(0));
+    let [former, owner, web] = &shop.sessions;
+
     while_writing(
-        &[(&owner, "ok"), (&former, "FL002"), (&web, "ok")],
-        write,
+        &[(owner, "ok"), (former, "FL002"), (web, "ok")],
+        Shop::WRITE,
         async {
-            assert!(is_proven_as_earlier_version(&backend, &request).await);
-            admin
+            assert_outdated(&backend, &request).await;
+            shop.admin
                 .batch_execute("grant shop to fencedlock")
                 .await
                 .unwrap();
-            assert!(!is_proven_as_earlier_version(&backend, &request).await);
+            assert_proven(&backend, &request).await;
         },
     )
     .await;
@@ -393,10 +480,10 @@ async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
 
     let take =
         "select fencedlock.take_key('default/orders', fencedlock.ticket('default/orders'), 'ü 1')";
-    let next = text(&former, take).await;
+    let next = text(former, take).await;
     assert!(next.starts_with("default/orders=3@"), "{next}");
-    assert_eq!(sqlstate(&owner, write).await, "FL002");
-    let next = text(&former, &take.replace("take_key", "take_checked")).await;
+    assert_eq!(sqlstate(owner, Shop::WRITE).await, "FL002");
+    let next = text(former, &take.replace("take_key", "take_checked")).await;
     assert!(
         next.starts_with("default/orders=4@") && !next.ends_with("-checked"),
         "{next}"
@@ -554,15 +641,15 @@ async fn no_sql_name_is_removed() {
 mod extended {
     use super::*;
 
-    /// A manually installed guard keeps its proof until the script is applied again, or the operator may upgrade it.
+    /// A manually installed guard is proven once the script is applied again, or the operator may upgrade it.
     #[tokio::test]
     async fn guards_with_one_fence_upgrade_while_their_owner_writes() {
         let kinds = [(false, false), (false, true), (true, false)];
-        let cases = ["812825b", "92b3672"]
+        let cases = formats(4..=5)
             .into_iter()
-            .flat_map(|version| kinds.map(|kind| (version, kind)));
-        for (version, (has_tokens, is_manual)) in cases {
-            let stored = stored::version(version);
+            .flat_map(|stored| kinds.map(|kind| (stored.clone(), kind)));
+        for (stored, (has_tokens, is_manual)) in cases {
+            let version = &stored.version;
             let db = stored_database::load(&stored, &[]).await;
             let guard = Guard::load(&stored, "stock-db");
             let mut request = ExamineRequest::default();
@@ -578,9 +665,7 @@ mod extended {
             let write = "update stock set pieces = pieces";
             let backend = guard.backend(&db, if is_manual { "looker" } else { "operator" });
             while_writing(&[(&owner, "ok"), (&former, "FL002")], write, async {
-                assert!(
-                    is_proven_as_earlier_version(&guard.backend(&db, "looker"), &request).await
-                );
+                assert_outdated(&guard.backend(&db, "looker"), &request).await;
                 if is_manual {
                     reapply_manual_guard(&stored, &db).await;
                 } else {
@@ -590,7 +675,7 @@ mod extended {
                         .await
                         .unwrap();
                 }
-                assert!(!is_proven_as_earlier_version(&backend, &request).await);
+                assert_proven(&backend, &request).await;
             })
             .await;
             if has_tokens {
@@ -611,15 +696,72 @@ mod extended {
 
     #[tokio::test]
     async fn shared_tables_and_keys_upgrade_while_their_owner_writes() {
-        for version in ["5c6c9cb", "812825b", "92b3672"] {
-            upgrade_shared_tables_and_keys(&stored::version(version)).await;
+        for stored in formats(3..=5) {
+            upgrade_shared_tables_and_keys(&stored).await;
+        }
+    }
+
+    /// The operator cannot recover such a guard by itself, so `fencedlock recover` raises `spec.epochFloor`.
+    #[tokio::test]
+    async fn an_outdated_guard_with_keys_applies_a_floor() {
+        for stored in formats(3..=5) {
+            let shop = Shop::load(&stored, "floor").await;
+            let (backend, [_, owner, _]) = (shop.backend(), &shop.sessions);
+
+            assert_eq!(backend.recover(2_000_000).await, Ok(Recovery::Unsupported));
+            assert_eq!(sqlstate(owner, Shop::WRITE).await, "ok");
+
+            let examined = assert_outdated(&backend, &taken_above(1_000)).await;
+            assert_eq!(examined.keys.unwrap().applied_floor, 1_000);
+            assert_eq!(sqlstate(owner, Shop::WRITE).await, "FL002");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_altered_trigger_of_an_outdated_manual_guard_differs_from_a_changed_spec() {
+        for stored in formats(3..=5) {
+            let mut shop = Shop::load(&stored, "altered").await;
+            let name = trigger("default", "orders", "orders");
+            let base = name.trim_start_matches("fencedlock_");
+            let make_manual = format!("update fencedlock.{base}_fence set generation = 0");
+            shop.admin.batch_execute(&make_manual).await.unwrap();
+            let unchanged = shop.backend();
+
+            // The triggers predate this spec, so the operator only asks for the script.
+            shop.declared
+                .spec
+                .postgres
+                .as_mut()
+                .unwrap()
+                .shared_with
+                .push("job".to_owned());
+            let failure = match shop.backend().report(&taken_above(0)).await {
+                Ok(examined) => {
+                    assert_eq!(examined.guard_altered(), None);
+                    examined.unfinished().unwrap()
+                }
+                Err(error) => error.to_string(),
+            };
+            assert!(failure.contains("fencedlock guard print"), "{failure}");
+
+            let skip_every_write = format!(
+                "create or replace trigger {name} before insert or update or delete or truncate on orders when (false) \
+                 execute function fencedlock.{base}_guard('Enforce'); alter table orders enable always trigger {name}"
+            );
+            shop.admin.batch_execute(&skip_every_write).await.unwrap();
+            let altered = unchanged
+                .report(&taken_above(0))
+                .await
+                .unwrap()
+                .guard_altered();
+            assert!(altered.unwrap().contains("orders was altered"));
         }
     }
 
     /// The operator cannot open such a guard, and says so. A test copy is opened all the same, and a boundary closes it.
     #[tokio::test]
     async fn an_earlier_guard_is_opened_in_a_copy_and_purged() {
-        for stored in before_812825b() {
+        for stored in formats(1..=3) {
             let db = stored_database::load(&stored, &[]).await;
             let guard = Guard::load(&stored, "import-db");
             let backend = guard.backend(&db, "operator");

@@ -261,6 +261,34 @@ fn a_user_is_asked_only_where_the_operator_cannot_act() {
 }
 
 #[test]
+fn a_guard_that_stands_without_a_proof_still_asks_for_a_recovery() {
+    let known = run(ReplicationStatus::default(), "p async a, a sync");
+    let boundary: WriteBoundary = serde_json::from_value(serde_json::json!({
+        "apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": "db"},
+        "spec": {"lockRef": {"name": "import"}, "type": "Postgres", "mode": "Enforce"},
+    }))
+    .unwrap();
+
+    for stands in [false, true] {
+        let mut seen = BoundaryEvidence {
+            findings: [Finding::failed_check("no proof", None)]
+                .into_iter()
+                .collect(),
+            stands,
+            ..BoundaryEvidence::default()
+        };
+        apply(
+            &known,
+            Some(Recoverer::User("of a test")),
+            &boundary,
+            &mut seen,
+        );
+
+        assert_eq!(seen.findings.required_recovery().is_some(), stands);
+    }
+}
+
+#[test]
 fn standbys_beyond_the_bound_stay_evidence() {
     let history: Vec<_> = (0..40).map(|pod| format!("p async 10.0.0.{pod}")).collect();
     let known = run(ReplicationStatus::default(), &history.join(", "));
