@@ -226,9 +226,3 @@ impl Backends for MemoryBackends {
             .then(|| Arc::new(self.of(&namespace, &boundary.name_any())) as Arc<dyn Backend>)
     }
 }
-
-// Released versions implement these traits, and parking_lot's mutex does not.
-impl std::panic::UnwindSafe for Memory {}
-impl std::panic::RefUnwindSafe for Memory {}
-impl std::panic::UnwindSafe for MemoryBackends {}
-impl std::panic::RefUnwindSafe for MemoryBackends {}

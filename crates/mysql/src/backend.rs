@@ -32,38 +32,11 @@ use super::{
         install::{self, InstallScope},
         installed::GuardRow,
         keys, opening,
-        template::{SCHEMA, Template, Version},
+        template::{SCHEMA, Template},
     },
     monitor::poll::{self, Poller},
     shared_state::SharedState,
 };
-
-/// Whether a boundary's status has a proof of a guard without the snapshot check. It must not count, even while the
-/// server cannot be tested.
-pub fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
-    let proof = boundary
-        .status
-        .as_ref()
-        .and_then(|status| status.proof.as_ref());
-    proof
-        .zip(declared_guard(boundary))
-        .is_some_and(|(proof, mut template)| {
-            [false, true].into_iter().any(|has_keys| {
-                template.has_keys = has_keys;
-                template.in_version(Version::WithoutSnapshotCheck).digest() == proof.guard
-            })
-        })
-}
-
-fn declared_guard(WriteBoundary { metadata, spec, .. }: &WriteBoundary) -> Option<Template> {
-    let mysql = spec.mysql.as_ref()?;
-    let template = Template::named(
-        metadata.namespace.as_ref()?,
-        metadata.name.as_ref()?,
-        &spec.lock_ref.name,
-    );
-    Some(template.declared(mysql, spec.mode_or_default()))
-}
 
 /// A boundary of type `MySQL`.
 #[derive(Clone)]
@@ -96,7 +69,7 @@ impl MySql {
                 &Schedulers::default(),
             ),
             access,
-            template: declared_guard(boundary)?,
+            template: Template::of_boundary(boundary)?,
             spec: spec.mysql.clone()?,
             accepted_effects: spec.accept_side_effects.clone(),
             uid: metadata.uid.clone().unwrap_or_default(),
@@ -467,26 +440,5 @@ mod tests {
                 .server
         });
         assert!(Arc::ptr_eq(&first, &same) && !Arc::ptr_eq(&first, &other));
-    }
-
-    #[test]
-    fn a_proof_of_the_previous_guard_is_outdated() {
-        let with_proof = |guard: &str| -> WriteBoundary {
-            let boundary = json!({
-                "metadata": {"name": "stock", "namespace": "default"},
-                "spec": {"lockRef": {"name": "stock"}, "type": "MySQL", "mode": "Enforce", "mysql": {
-                    "sharedTables": [{"schema": "depot", "name": "stock"}],
-                    "writerUsers": ["stock"], "sharedWith": ["web"]}},
-                "status": {"proof": {"provenAt": "2026-01-01T00:00:00Z", "server": "s", "guard": guard}},
-            });
-            serde_json::from_value(boundary).unwrap()
-        };
-        // As release 5c6c9cb stored it.
-        let released =
-            with_proof("0209603254d268ed1ec8a3b5c64b99e2d88e25f1b8971949c578ae9775b5f92b");
-        assert!(has_outdated_proof(&released));
-        assert!(!has_outdated_proof(&with_proof(
-            &declared_guard(&released).unwrap().digest()
-        )));
     }
 }

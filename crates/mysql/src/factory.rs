@@ -13,8 +13,10 @@ use futures::FutureExt;
 use kube::ResourceExt;
 
 use super::{
-    MySql, SharedState, guard::template::trigger_prefix, has_outdated_proof,
-    manual_guard::MySqlManualGuard, worker,
+    MySql, SharedState,
+    guard::{migrations, template::trigger_prefix},
+    manual_guard::MySqlManualGuard,
+    worker,
 };
 
 /// The store of the boundaries of type MySQL.
@@ -84,7 +86,7 @@ impl Store for MySqlStore {
     }
 
     fn has_outdated_proof(&self, boundary: &WriteBoundary) -> bool {
-        has_outdated_proof(boundary)
+        migrations::has_outdated_proof(boundary)
     }
 
     fn manual_guard(&self) -> Option<&'static dyn ManualGuard> {

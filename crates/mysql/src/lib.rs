@@ -14,7 +14,7 @@
 //! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
 //!
 //! `sql/` holds the templates of installed objects, which are compared with their installed copies.
-//! `sql/previous/` holds those of earlier releases, which must stay exactly as they were.
+//! `sql/migrations/` holds those of earlier stored formats, for `guard::migrations`.
 //! `queries/` holds the operator's own queries.
 //!
 //! No other store and nothing of the operator may come in.
@@ -32,6 +32,6 @@ mod proof;
 mod shared_state;
 pub mod worker;
 
-pub use backend::{MySql, has_outdated_proof, with_schedulers};
+pub use backend::{MySql, with_schedulers};
 pub use factory::MySqlStore;
 pub use shared_state::SharedState;

@@ -131,13 +131,6 @@ impl Backends for BuiltInBackends {
     }
 }
 
-/// See [`Backends::has_outdated_proof`].
-pub fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
-    STORES
-        .get(boundary.spec.type_)
-        .is_some_and(|store| store.has_outdated_proof(boundary))
-}
-
 /// See [`Backends::ledger_trigger`].
 pub fn ledger_trigger(boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {
     STORES

@@ -8,4 +8,4 @@ pub mod environment;
 pub mod manual_guards;
 mod stores;
 
-pub use built_in::{BuiltInBackends, has_outdated_proof, ledger_trigger};
+pub use built_in::{BuiltInBackends, ledger_trigger};

@@ -23,18 +23,18 @@ use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
 use super::{
-    activate::stamp_object,
     api_servers::ApiServerClients,
     backend::Kubernetes,
     bypass,
     bypass::{gather, permissions::GuardContext, rbac},
     canary,
     default_exemptions::{all_default_exemptions, default_exemptions},
+    migrations,
     named_targets::{NamedTargetRecord, RecordData},
     policies,
     rbac_watch::RbacCheck,
     stamp,
-    stamp::{ExemptUsers, ObjectFence, Stamp, StampError, fence, is_ahead},
+    stamp::{ExemptUsers, ObjectFence, Stamp, fence, is_ahead},
     targets,
     targets::{ResolvedTarget, ResolvedTargets},
 };
@@ -463,7 +463,14 @@ impl Kubernetes {
     /// Resolves the targets, after upgrading the stamps of earlier versions.
     async fn upgraded_targets(&self) -> Result<ResolvedTargets, StoreError> {
         let targets = self.targets().await?;
-        if self.add_missing_exemptions(&targets.resolved).await? {
+        let has_changed = migrations::add_missing_exemptions(
+            &self.client,
+            (&self.namespace, &self.name),
+            &targets.resolved,
+            |fence, exempt| Stamp::new(&self.name, self.mode, &self.spec, fence, exempt),
+        );
+
+        if has_changed.await? {
             self.targets().await
         } else {
             Ok(targets)
@@ -779,45 +786,6 @@ impl Kubernetes {
             limits.push(Finding::limit(LimitName::WholeObjectWritersRefused, detail));
         }
         limits
-    }
-
-    /// Restamps, for the same owner, objects that an earlier version stamped without some default exemptions.
-    /// Returns whether any changed.
-    async fn add_missing_exemptions(
-        &self,
-        resolved: &[ResolvedTarget],
-    ) -> Result<bool, StoreError> {
-        let mut changed = false;
-        for resolved in resolved {
-            let defaults = default_exemptions(resolved);
-            for object in &resolved.objects {
-                let Ok(Some(stored)) = stamp::read(object, &self.name) else {
-                    continue;
-                };
-                let stamp = |exempt| Stamp::new(&self.name, self.mode, &self.spec, &stored, exempt);
-                let before = stamp::exemptions_on(object, &defaults);
-                if before == defaults || !stamp(&before).is_applied(object) {
-                    continue;
-                }
-
-                let api = resolved.api(&self.client, &self.namespace);
-                match stamp_object(
-                    api,
-                    object.clone(),
-                    self.name.clone(),
-                    stamp(&defaults),
-                    stored.clone(),
-                )
-                .await
-                {
-                    Ok(is_new) => changed |= is_new,
-                    // The object already has the next owner's fence.
-                    Err(StampError::Ahead(_)) => {}
-                    Err(StampError::Failed(error)) => return Err(error),
-                }
-            }
-        }
-        Ok(changed)
     }
 
     /// Describes stamps that differ from the spec, such as an unlisted exemption or another mode.

@@ -5,7 +5,7 @@
 //! Start with [`Kubernetes`]. `examine` runs a proof, `stamp` defines the labels and annotations,
 //! `targets` finds the objects, and `activate` stamps them. `policies` checks the installed policies,
 //! `canary` is the target of a proof's writes, and `bypass` audits RBAC for bypasses. `watch`,
-//! `rbac_watch` and `poll` detect changes between proofs.
+//! `rbac_watch` and `poll` detect changes between proofs. `migrations` handles what earlier versions stored.
 
 mod activate;
 pub(super) mod api_servers;
@@ -17,6 +17,7 @@ mod coverage;
 mod default_exemptions;
 mod examine;
 mod factory;
+mod migrations;
 mod named_targets;
 pub(super) mod policies;
 mod poll;

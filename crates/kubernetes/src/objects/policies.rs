@@ -13,38 +13,13 @@ use kube::{
 };
 use serde_json::Value;
 
+use super::migrations::RELEASED_SPEC_HASHES;
+
 const GUARD: &str = include_str!("../../../../charts/fencedlock/files/guard.yaml");
 const NAMED: &str = include_str!("../../../../charts/fencedlock/files/named.yaml");
 const CARRY: &str = include_str!("../../../../charts/fencedlock/files/carry.yaml");
 /// The placeholder that the chart replaces with the operators' user names.
 const OPERATORS: &str = "[OPERATORS]";
-
-/// Accepted policies of earlier versions, by name and spec hash. Separately installed policies may be
-/// upgraded later than the operators.
-const RELEASED_SPEC_HASHES: [(&str, &str); 5] = [
-    // 76ee653
-    (
-        "fencedlock-guard",
-        "0e066f0e627df81422c951c07f83e08fa3edc4e2423e704225d5c8ccb7d652b8",
-    ),
-    (
-        "fencedlock-named",
-        "9874d3f5331fc29cdf29b369c10487d78868bb7fd44854b9d8a04ee6cb0efef7",
-    ),
-    // 3840fec
-    (
-        "fencedlock-carry",
-        "14cd37d7e6e58600ba8948f8baed8bf3b616c41c4a147101f5322b4c56a370bd",
-    ),
-    (
-        "fencedlock-guard",
-        "43e5817f05e8111192a8dfeef5559a0cc6ff23a3aaa45000d98d717b2cfd7c08",
-    ),
-    (
-        "fencedlock-named",
-        "6b4bf075145e13fd0be2c72ab5a8d0b12b44580bc11189c868b687e0a4a8c8fe",
-    ),
-];
 
 /// The state of the installed policies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -244,10 +219,8 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
             Some(actual) => {
                 let desired = replaced(&expected.spec, OPERATORS, list);
                 let part = first_difference(&desired, &actual.data["spec"])?;
-                if RELEASED_SPEC_HASHES.contains(&(
-                    expected.name.as_str(),
-                    spec_hash(&replaced(&actual.data["spec"], list, OPERATORS)).as_str(),
-                )) {
+                let hash = spec_hash(&replaced(&actual.data["spec"], list, OPERATORS));
+                if RELEASED_SPEC_HASHES.contains(&(expected.name.as_str(), hash.as_str())) {
                     earlier.push(expected.name.clone());
                     return None;
                 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::template::{
     CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, SPARE_EPOCHS, Template,
-    UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
+    UNCLAIMED_SUFFIX, entry, guard_of, used_by,
 };
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
@@ -605,7 +605,7 @@ impl Installed {
             .collect()
     }
 
-    fn has_triggers(&self, template: &Template, table: &QualifiedName) -> bool {
+    pub(super) fn has_triggers(&self, template: &Template, table: &QualifiedName) -> bool {
         self.unguarded_events(
             template,
             table,
@@ -644,41 +644,6 @@ impl Installed {
             .iter()
             .all(|event| own().any(|t| t.event == *event && is_intact(t)))
             && self.has(&template.check())
-    }
-
-    /// Whether a table has all triggers of the version that cannot be proven.
-    pub(crate) fn lacks_snapshot_check(&self, template: &Template, table: &QualifiedName) -> bool {
-        self.has_triggers(&template.in_version(Version::WithoutSnapshotCheck), table)
-    }
-
-    /// Whether a table is guarded as declared, by an earlier version than the template's.
-    pub(crate) fn needs_upgrade(&self, template: &Template, table: &QualifiedName) -> bool {
-        self.lacks_snapshot_check(template, table)
-            || template.version == Version::Current
-                && self.is_in_force(&template.in_version(Version::WithoutFreshClaims), table)
-    }
-
-    /// The version to compare the guard with: an earlier one that can be proven, until a table has been upgraded.
-    pub(crate) fn version(&self, template: &Template) -> Version {
-        let earlier = template
-            .in_version(Version::WithoutFreshClaims)
-            .check()
-            .name;
-
-        let is_earlier = template.has_tables
-            && self
-                .own_triggers(template)
-                .any(|trigger| trigger.used_names().contains(&earlier))
-            && !self
-                .tables
-                .iter()
-                .any(|table| self.has_triggers(template, &table.name));
-
-        if is_earlier {
-            Version::WithoutFreshClaims
-        } else {
-            Version::Current
-        }
     }
 
     /// Whether writes or takes depend on one of the guard's tables. Only the current takes use spare epochs.

@@ -11,6 +11,7 @@ pub(crate) mod for_tests;
 pub(crate) mod install;
 pub(crate) mod installed;
 pub(crate) mod keys;
+pub(crate) mod migrations;
 pub(crate) mod observed;
 pub(crate) mod opening;
 pub(crate) mod removal;

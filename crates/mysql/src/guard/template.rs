@@ -1,7 +1,7 @@
 //! Names and renders the objects of a guard (docs/development/design.md, MySQL).
 
 use fencedlock_core::{
-    api::{GuardMode, MySqlBoundary},
+    api::{GuardMode, MySqlBoundary, WriteBoundary},
     epoch::claim::prefix,
     util::{digest::hash, sql::render},
 };
@@ -19,7 +19,7 @@ pub(crate) const ROLE: &str = "fencedlock_guard";
 /// The events that need a trigger each, as the catalogue spells them.
 pub(crate) const EVENTS: [&str; 3] = ["INSERT", "UPDATE", "DELETE"];
 /// The server's limit for the message of an error.
-const MAX_MESSAGE: usize = 128;
+pub(super) const MAX_MESSAGE: usize = 128;
 /// The refusal of a current claim in an old transaction. The worker libraries look for "snapshot is older".
 pub(crate) const OLD_SNAPSHOT: &str = "write refused: the snapshot is older than the lock. Lock first, then begin \
                                        the transaction. See: fencedlock explain FL002";
@@ -49,16 +49,12 @@ pub(crate) const PROCEDURES: [&str; 6] = [
 ];
 /// The procedure that tells a library how its hold has ended. No guard depends on it: without it, the claim stays in use.
 pub(crate) const CLAIM_STATE: &str = "claim_state";
-/// The [`PROCEDURES`] for checked transactions, which earlier releases lack.
+/// The [`PROCEDURES`] for checked transactions, which guards before stored format 5 lack.
 pub(crate) const CHECKED_PROCEDURES: [&str; 2] = [TAKE_CHECKED, ENTER];
 pub(crate) const TAKE_CHECKED: &str = "take_checked";
 pub(crate) const ENTER: &str = "enter";
 /// The end of a checked claim.
 pub(crate) const CHECKED_SUFFIX: &str = "-checked";
-/// An earlier text of `take_key`. It refuses a lock with checked transactions, without naming the remedy.
-const TAKE_KEY_WITHOUT_FRESH_CLAIMS: &str = include_str!("../sql/previous/812825b/take_key.sql");
-/// The text of `take_key` and `take_checked` in which each take commits the counter of epochs by itself.
-const TAKE_WITHOUT_SPARE_EPOCHS: &str = include_str!("../sql/previous/92b3672/take.sql");
 /// The table of the epochs that a take has drawn for those that wait behind it.
 pub(crate) const SPARE_EPOCHS: &str = "spare_epochs";
 /// How long a change of a guard waits for another one, in seconds.
@@ -173,13 +169,13 @@ pub(crate) fn drop_routine(kind: &str, name: &str) -> String {
     )
 }
 
-/// The versions of the guard's text. An earlier one must stay exactly as its release wrote it.
+/// The versions of the guard's text. `migrations` renders and recognises the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Version {
-    /// Release 5c6c9cb. It refuses former owners but not old snapshots, so it suffices for a takeover, and not for
+    /// Stored format 3. It refuses former owners but not old snapshots, so it suffices for a takeover, and not for
     /// a proof.
     WithoutSnapshotCheck,
-    /// Release 812825b. It can be proven, but each write with a claim starts its transaction's snapshot.
+    /// Stored format 4. It can be proven, but each write with a claim starts its transaction's snapshot.
     WithoutFreshClaims,
     Current,
 }
@@ -193,7 +189,7 @@ pub(crate) enum Version {
 pub(crate) struct Template {
     pub id: String,
     /// The ID in the names of the guard's own tables, which its canary shares.
-    tables_id: String,
+    pub(super) tables_id: String,
     /// `namespace/name`; empty for a canary.
     pub boundary: String,
     /// `namespace/name`.
@@ -231,6 +227,18 @@ impl Template {
             version: Version::Current,
             defects: Vec::new(),
         }
+    }
+
+    /// The guard that a boundary declares, with one fence. `None` without a namespace, a name or `spec.mysql`.
+    pub(crate) fn of_boundary(
+        WriteBoundary { metadata, spec, .. }: &WriteBoundary,
+    ) -> Option<Self> {
+        let template = Self::named(
+            metadata.namespace.as_ref()?,
+            metadata.name.as_ref()?,
+            &spec.lock_ref.name,
+        );
+        Some(template.declared(spec.mysql.as_ref()?, spec.mode_or_default()))
     }
 
     pub(crate) fn declared(self, spec: &MySqlBoundary, mode: GuardMode) -> Self {
@@ -293,14 +301,6 @@ impl Template {
             .collect()
     }
 
-    /// The guard for the same declaration in another version.
-    pub(crate) fn in_version(&self, version: Version) -> Self {
-        Self {
-            version,
-            ..self.clone()
-        }
-    }
-
     /// Whether writes or takes depend on one of the [`COMMON_TABLES`] or of the guard's own, whichever text the
     /// procedures have.
     pub(crate) fn needs_table(&self, name: &str) -> bool {
@@ -326,13 +326,8 @@ impl Template {
         format!("fencedlock install {}", self.id)
     }
 
-    fn own_table(&self, purpose: &str) -> QualifiedName {
+    pub(super) fn own_table(&self, purpose: &str) -> QualifiedName {
         QualifiedName::new(SCHEMA, format!("{purpose}_{}", self.tables_id))
-    }
-
-    /// The table with which release 5c6c9cb counted refused writes.
-    pub(crate) fn previous_counter(&self) -> QualifiedName {
-        self.own_table("counter")
     }
 
     /// The writes that mode Observe would have refused, collected from the logs.
@@ -648,77 +643,21 @@ impl Template {
 
     /// The templates with which [`Self::check`] compares a claim, and refuses a write.
     fn parts_of_check(&self) -> (&'static str, &'static str) {
-        match (self.mode, self.version == Version::Current) {
-            (GuardMode::Enforce, true) => (
+        match self.mode {
+            _ if self.version != Version::Current => self.parts_without_fresh_claims(),
+            GuardMode::Enforce => (
                 include_str!("../sql/enforce_compare.sql"),
                 include_str!("../sql/enforce_refuse.sql"),
             ),
-            (GuardMode::Observe, true) => (
+            GuardMode::Observe => (
                 include_str!("../sql/observe_compare.sql"),
                 include_str!("../sql/observe_refuse.sql"),
-            ),
-            (GuardMode::Enforce, false) => (
-                include_str!("../sql/previous/812825b/enforce_compare.sql"),
-                include_str!("../sql/previous/812825b/enforce_refuse.sql"),
-            ),
-            (GuardMode::Observe, false) => (
-                include_str!("../sql/previous/812825b/observe_compare.sql"),
-                include_str!("../sql/previous/812825b/observe_refuse.sql"),
             ),
         }
     }
 
-    /// The triggers of [`Version::WithoutSnapshotCheck`], which call no routine.
-    fn inline_trigger_body(&self, table: &QualifiedName) -> String {
-        let message = |problem: &str| {
-            let text = format!("fencedlock: this write {problem} lock {}", self.lock);
-            literal(&text.chars().take(MAX_MESSAGE).collect::<String>())
-        };
-        let mut values = self.common_values();
-        values.extend([
-            ("@no_claim@", message("has no claim for")),
-            ("@not_owner@", message("is not from the owner of")),
-            (
-                "@count@",
-                format!(
-                    "insert ignore into {} (id) values (1);",
-                    self.previous_counter().quoted()
-                ),
-            ),
-            ("@refusals@", self.refusals().quoted()),
-            ("@claims_seen@", self.claims_seen().quoted()),
-            (
-                "@row_id@",
-                "concat(lpad(connection_id() % 1000, 3, '0'), '-', uuid())".to_owned(),
-            ),
-            ("@target@", literal(&table.to_string())),
-        ]);
-        let parts = [
-            (
-                "@admit_other_writers@",
-                "if @fencedlock_claim is null and @is_other_writer@ then leave guard; end if;",
-            ),
-            (
-                "@record_claim@",
-                include_str!("../sql/previous/5c6c9cb/record_claim.sql"),
-            ),
-        ]
-        .map(|(placeholder, sql)| {
-            (
-                placeholder,
-                fill(if self.has_other_writers() { sql } else { "" }, &values),
-            )
-        });
-        values.extend(parts);
-        let body = match self.mode {
-            GuardMode::Enforce => include_str!("../sql/previous/5c6c9cb/enforce.sql"),
-            GuardMode::Observe => include_str!("../sql/previous/5c6c9cb/observe.sql"),
-        };
-        self.with_defects(&fill(body, &values))
-    }
-
     /// The values that the templates of every version have.
-    fn common_values(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn common_values(&self) -> Vec<(&'static str, String)> {
         let (key, slot) = (self.key(), slot_of("offered"));
         let fence = if self.has_keys {
             format!(
@@ -784,26 +723,7 @@ impl Template {
         })
     }
 
-    /// Whether this guard works with an installed text of one of the [`Self::procedures`]. All guards of a server
-    /// share them, so an earlier guard accepts the current text too.
-    pub(crate) fn accepts(&self, wanted: &Routine, body: &str) -> bool {
-        let is_without_fresh_claims = wanted.name == "take_key"
-            && self.procedure_body(&wanted.name, TAKE_KEY_WITHOUT_FRESH_CLAIMS) == body;
-        let needs_no_fresh_claims =
-            self.version == Version::WithoutFreshClaims || self.is_checked();
-
-        self.is_equivalent(wanted, body) || needs_no_fresh_claims && is_without_fresh_claims
-    }
-
-    /// Whether an installed text of one of the [`Self::procedures`] differs from the current one at most in its speed.
-    /// That does not justify a replacement, which drops the grants on a procedure, and in MySQL fails the calls meanwhile.
-    pub(crate) fn is_equivalent(&self, wanted: &Routine, body: &str) -> bool {
-        let is_take = ["take_key", TAKE_CHECKED].contains(&wanted.name.as_str());
-        body == wanted.body
-            || is_take && self.procedure_body(&wanted.name, TAKE_WITHOUT_SPARE_EPOCHS) == body
-    }
-
-    fn procedure_body(&self, name: &str, template: &str) -> String {
+    pub(super) fn procedure_body(&self, name: &str, template: &str) -> String {
         let refuse_ticket = format!(
             "signal sqlstate {} set mysql_errno = {STALE_TICKET}, message_text = 'fencedlock: this ticket is \
              outdated: read a new one, and acquire the lock again';",
@@ -871,7 +791,7 @@ fn sqlstate(number: u16) -> String {
 }
 
 /// Renders a template without its blank lines.
-fn fill(template: &str, values: &[(&str, String)]) -> String {
+pub(super) fn fill(template: &str, values: &[(&str, String)]) -> String {
     render(template, values)
         .lines()
         .filter(|line| !line.trim().is_empty())
@@ -896,25 +816,6 @@ mod tests {
         );
         assert_eq!(used_by(&procedure), Some((log.as_str(), check.clone())));
         assert_eq!([used_by(&log), used_by(&check)], [None, None]);
-    }
-
-    #[test]
-    fn the_earlier_version_has_the_triggers_that_release_812825b_printed() {
-        let mut template =
-            Template::named("team", "db", "a").in_version(Version::WithoutFreshClaims);
-        template.writers = vec!["worker".to_owned()];
-        // A trigger's name has the hash of its text, which has that of the function's text.
-        for (mode, hash) in [
-            (GuardMode::Observe, "7ef069541915fc0d"),
-            (GuardMode::Enforce, "fab3f5d30f91059f"),
-        ] {
-            template.mode = mode;
-            let name = template
-                .trigger_names(&QualifiedName::new("app", "t"), "INSERT")
-                .next()
-                .unwrap();
-            assert_eq!(name, format!("fencedlock_5c7c65704b6bb0ca_{hash}_0"));
-        }
     }
 
     #[test]

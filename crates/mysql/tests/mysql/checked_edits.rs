@@ -263,7 +263,7 @@ async fn an_upgrade_adds_the_procedures_without_replacing_one() {
     );
 
     // The earlier `take_key` refuses too. Only MariaDB can replace it without a gap.
-    let earlier = include_str!("../../src/sql/previous/812825b/take_key.sql")
+    let earlier = include_str!("../../src/sql/migrations/format_4/take_key.sql")
         .replace("@login@", "cast(left(user(), char_length(user()) - locate('@', reverse(user()))) as binary)")
         .replace(
             "@refuse_ticket@",

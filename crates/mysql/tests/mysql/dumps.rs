@@ -194,7 +194,7 @@ async fn assert_stays_closed(server: &Server, case: &str) {
 #[tokio::test]
 async fn an_original_that_no_operator_has_examined_since_its_start_is_not_opened() {
     let mut server = Server::new();
-    server.sql(include_str!("released/enforce.sql"));
+    server.sql(include_str!("format_3/enforce.sql"));
     assert_stays_closed(&server, "the previous release").await;
     server.sql(&print(&boundary("Enforce", json!({})), &[]));
     assert_stays_closed(&server, "the script").await;

@@ -410,7 +410,7 @@ async fn an_upgrade_keeps_the_released_takes_and_a_missing_table_alters_only_the
     const TAKES: &str = "select routine_name, created, routine_definition from information_schema.routines where \
                          routine_name like 'take%' order by 1";
     let server = Server::new();
-    let released = include_str!("../../src/sql/previous/92b3672/take.sql");
+    let released = include_str!("../../src/sql/migrations/format_5/take.sql");
     let backend = installed(&server, &[]).await;
 
     server.sql("drop table fencedlock.spare_epochs");

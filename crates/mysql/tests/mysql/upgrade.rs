@@ -5,7 +5,7 @@ use std::{cell::Cell, fs};
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Activation, Backend, Examination, ExamineError, ExamineRequest};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
-use fencedlock_testkit::{eventually, repository};
+use fencedlock_testkit::{eventually, stored::versions};
 use serde_json::{Value, json};
 
 const WRITE: &str = "insert into depot.stock () values ()";
@@ -22,10 +22,10 @@ struct Stored {
 }
 
 impl Stored {
-    async fn load(release: &str) -> Self {
-        let file = |name: &str| {
-            fs::read(repository().join(format!("tests/compat/{release}/demo/{name}"))).unwrap()
-        };
+    /// Loads the sample of a stored format. The first release has format 1.
+    async fn load(format: usize) -> Self {
+        let demo = versions()[format - 1].dir.join("demo");
+        let file = |name: &str| fs::read(demo.join(name)).unwrap();
         let text = |name: &str| String::from_utf8(file(name)).unwrap();
         let server = Server::start(&[]);
         server.sql(&text("mariadb-users.sql"));
@@ -36,7 +36,7 @@ impl Stored {
             "CONNECTION_ADMIN, SHOW_ROUTINE, XA_RECOVER_ADMIN"
         };
         server.sql(&text("mariadb-grants.sql").replace("CONNECTION ADMIN", terminate));
-        if !is_mariadb() && release == "812825b" {
+        if !is_mariadb() && format == 4 {
             server.sql(&as_on_mysql(&server));
         }
         // Otherwise the key expires a year after it was recorded.
@@ -116,8 +116,8 @@ impl Stored {
 
 #[tokio::test]
 async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accepts_it() {
-    for (release, stays_proven) in [("5c6c9cb", false), ("812825b", true)] {
-        let mut stored = Stored::load(release).await;
+    for (format, stays_proven) in [(3, false), (4, true)] {
+        let mut stored = Stored::load(format).await;
         stored.server.sql(
             "create user admin identified by 'admin'; grant replication slave on *.* to admin",
         );
@@ -146,13 +146,13 @@ async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accep
         // The replica lacks the stored tables, so it stops applying. It stays connected.
         stored.backend = stored.backend.accepting(&["FilteredReplicas"]);
         assert!(is_proven(&stored.examine_under_writes(&known()).await));
-        assert!(stored.starts_no_snapshot().await, "{release}");
+        assert!(stored.starts_no_snapshot().await, "format {format}");
     }
 }
 
 #[tokio::test]
-async fn a_guard_of_812825b_stays_proven_until_an_administrator_upgrades_it() {
-    let mut stored = Stored::load("812825b").await;
+async fn a_guard_of_format_4_stays_proven_until_an_administrator_upgrades_it() {
+    let mut stored = Stored::load(4).await;
     stored
         .server
         .sql("set global log_bin_trust_function_creators = 0");
@@ -183,7 +183,7 @@ async fn a_guard_of_812825b_stays_proven_until_an_administrator_upgrades_it() {
 /// MySQL drops the grants on a procedure with the procedure. MariaDB replaces it in place.
 #[tokio::test]
 async fn an_upgrade_keeps_the_privileges_of_a_user_with_grants_on_single_procedures() {
-    let mut stored = Stored::load("812825b").await;
+    let mut stored = Stored::load(4).await;
     stored.server.sql(
         "create user narrow identified by 'narrow'; grant execute on procedure fencedlock.take_key to narrow",
     );
@@ -212,8 +212,8 @@ async fn an_upgrade_keeps_the_privileges_of_a_user_with_grants_on_single_procedu
 
 #[tokio::test]
 async fn a_stored_guard_moves_to_checked_transactions_without_losing_a_claim() {
-    for release in ["5c6c9cb", "812825b"] {
-        let mut stored = Stored::load(release).await;
+    for format in [3, 4] {
+        let mut stored = Stored::load(format).await;
         let mut declared = stored.declared.clone();
         declared["spec"]["mysql"]["transactions"] = json!({});
         stored.backend = stored
@@ -221,7 +221,7 @@ async fn a_stored_guard_moves_to_checked_transactions_without_losing_a_claim() {
             .backend(&declared)
             .with_database_epochs(Some(true));
         let report = stored.examine_under_writes(&known()).await;
-        assert!(is_proven(&report), "{release}: {report:#?}");
+        assert!(is_proven(&report), "format {format}: {report:#?}");
 
         let mut worker = stored.server.session("stock").await;
         let take = |procedure: &str, ticket: &str| {
@@ -233,7 +233,7 @@ async fn a_stored_guard_moves_to_checked_transactions_without_losing_a_claim() {
             assert_eq!(
                 worker.code(&take("take_key", &ticket)).await,
                 30003,
-                "{release}"
+                "format {format}"
             );
             claims.push(worker.text(&take("take_checked", &ticket)).await);
         }
@@ -247,7 +247,7 @@ async fn a_stored_guard_moves_to_checked_transactions_without_losing_a_claim() {
         assert_eq!(
             worker.code(&format!("{WRITE}; commit")).await,
             OK,
-            "{release}"
+            "format {format}"
         );
     }
 }
@@ -267,7 +267,7 @@ fn as_on_mysql(server: &Server) -> String {
 async fn a_manual_guard_allows_takeovers_but_no_proof_until_the_new_script_is_applied() {
     let server = Server::new();
     server.sql("set global log_bin_trust_function_creators = 0");
-    server.sql(include_str!("released/enforce.sql"));
+    server.sql(include_str!("format_3/enforce.sql"));
     let backend = server.enforcing();
     for epoch in [2, 3] {
         assert_eq!(activate(&backend, epoch).await, Activation::Activated);
@@ -310,13 +310,13 @@ async fn a_manual_guard_allows_takeovers_but_no_proof_until_the_new_script_is_ap
 }
 
 #[tokio::test]
-async fn a_guard_of_5c6c9cb_can_be_opened_in_a_copy_and_purged() {
+async fn a_guard_of_format_3_can_be_opened_in_a_copy_and_purged() {
     for command in [
         &["open-copy", "--confirm-copy"][..],
         &["remove", "db", "-n", "team", "--purge"],
     ] {
         let server = Server::new();
-        server.sql(include_str!("released/enforce.sql"));
+        server.sql(include_str!("format_3/enforce.sql"));
         let mut web = server.session("web").await;
         assert_eq!(web.code(INSERT).await, NO_CLAIM);
         Server::guard_command(&server.url("admin"), command).unwrap();
@@ -333,12 +333,12 @@ mod extended {
 
     #[tokio::test]
     async fn a_guard_with_keys_is_upgraded_while_its_owner_writes() {
-        for (release, voids_proof) in [("5c6c9cb", true), ("812825b", false)] {
-            let mut stored = Stored::load(release).await;
+        for (format, voids_proof) in [(3, true), (4, false)] {
+            let mut stored = Stored::load(format).await;
             let report = stored.examine_under_writes(&known()).await;
             assert!(
                 is_proven(&report) && report.voids_proof == voids_proof,
-                "{release}: {report:#?}"
+                "format {format}: {report:#?}"
             );
             assert_eq!(limits(&report), ["TicketOrderNotChecked"]);
             assert!(
@@ -354,7 +354,7 @@ mod extended {
             let report = stored.examine_under_writes(&known()).await;
             assert!(
                 is_proven(&report) && report.notes().is_empty(),
-                "{release}: {report:#?}"
+                "format {format}: {report:#?}"
             );
             assert_eq!(stored.server.sql(DEFINERS), "fencedlock_guard\t3");
 
@@ -388,7 +388,7 @@ mod extended {
                 ],
                 [NOT_OWNER, OK]
             );
-            assert!(stored.starts_no_snapshot().await, "{release}");
+            assert!(stored.starts_no_snapshot().await, "format {format}");
         }
     }
 }

@@ -83,8 +83,8 @@ fn first_owner() -> String {
     )
 }
 
-/// Leaves the server as an activation by 76ee653 did.
-async fn activate_as_released(server: &Server) {
+/// Leaves the server as an activation does in stored format 2.
+async fn activate_as_in_format_2(server: &Server) {
     assert_eq!(
         server
             .query(&format!("ACL SETUSER {}", first_owner()))
@@ -137,7 +137,7 @@ async fn an_owner_saved_by_a_released_version_does_not_return() {
     // The restart loses the statistics and the keys, so that only the users show what was saved.
     for restarts_first in [false, true] {
         let mut server = Server::start(&[&users()]);
-        activate_as_released(&server).await;
+        activate_as_in_format_2(&server).await;
         if restarts_first {
             server.restart();
         }
@@ -158,7 +158,7 @@ async fn a_saved_owner_that_cannot_be_removed_is_reported_until_the_clean_up() {
         (Some("ACL SETUSER fencedlock -config|rewrite"), "failed"),
     ] {
         let mut server = Server::start(&[&users()]);
-        activate_as_released(&server).await;
+        activate_as_in_format_2(&server).await;
         match change {
             Some(command) => assert_eq!(server.query(command).await, "OK"),
             None => restart_with_module(&mut server),
@@ -194,7 +194,7 @@ async fn a_saved_owner_that_cannot_be_removed_is_reported_until_the_clean_up() {
 async fn a_diagnosis_finds_a_saved_owner_that_cannot_be_removed_and_changes_no_user() {
     for has_module in [false, true] {
         let mut server = Server::start(&[&users()]);
-        activate_as_released(&server).await;
+        activate_as_in_format_2(&server).await;
         if has_module {
             restart_with_module(&mut server);
         }
