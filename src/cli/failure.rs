@@ -39,6 +39,10 @@ pub(super) enum Failure {
     #[cfg(feature = "operator")]
     #[error("{}", fencedlock_core::util::text::printable(&.0.to_string()))]
     Init(#[from] fencedlock_init::InitError),
+    /// A failed operation of `fencedlock guard`.
+    #[cfg(feature = "operator")]
+    #[error(transparent)]
+    Guard(#[from] fencedlock_store::manual_guard::ManualGuardError),
     /// Any other error, as a message with a suggested next step.
     #[error("{0}")]
     Other(String),

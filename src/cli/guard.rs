@@ -138,7 +138,7 @@ fn print(args: &Print) -> Result<u8, Failure> {
         has_database_epochs: args.database_epochs || transactions::are_declared(spec),
         worker_role: args.worker_role.as_deref(),
     };
-    let script = guard.setup_script(&request).map_err(Failure::Other)?;
+    let script = guard.setup_script(&request)?;
 
     check_printable(&script)?;
     write!(io::stdout(), "{script}")?;
@@ -181,12 +181,12 @@ async fn remove(args: &Remove) -> Result<u8, Failure> {
     })?;
 
     if !args.yes {
-        let effect = guard.describe_removal(&request).map_err(Failure::Other)?;
+        let effect = guard.describe_removal(&request)?;
         writeln!(io::stdout(), "{effect} Add --yes to proceed.")?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
 
-    print_removal(&guard.remove(&request).await.map_err(Failure::Other)?)?;
+    print_removal(&guard.remove(&request).await?)?;
     Ok(0)
 }
 
@@ -196,7 +196,7 @@ async fn purge(
     is_confirmed: bool,
 ) -> Result<u8, Failure> {
     if !is_confirmed {
-        let effect = guard.describe_removal(request).map_err(Failure::Other)?;
+        let effect = guard.describe_removal(request)?;
         writeln!(
             io::stdout(),
             "{effect}\n--purge also removes the fences and all other objects of the boundary, but no ledger. \
@@ -214,7 +214,7 @@ async fn purge(
         }
     }
 
-    let purge = guard.purge(request).await.map_err(Failure::Other)?;
+    let purge = guard.purge(request).await?;
     print_removal(&purge.removal)?;
 
     if let Some(epoch) = purge.highest_epoch {
@@ -253,10 +253,7 @@ async fn open_copy(args: &OpenCopy) -> Result<u8, Failure> {
         return Ok(EXIT_PROBLEM_FOUND);
     }
 
-    let boundaries = guard
-        .open_copy(connection, args.confirm_copy)
-        .await
-        .map_err(Failure::Other)?;
+    let boundaries = guard.open_copy(connection, args.confirm_copy).await?;
 
     if boundaries.is_empty() {
         writeln!(io::stdout(), "this database has no guard")?;
@@ -285,8 +282,7 @@ async fn install_for_tests(args: &InstallForTests) -> Result<u8, Failure> {
 
     sql_guard(connection, "install-for-tests")?
         .install_for_tests(&request)
-        .await
-        .map_err(Failure::Other)?;
+        .await?;
 
     writeln!(
         io::stdout(),

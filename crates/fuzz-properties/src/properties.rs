@@ -38,7 +38,10 @@ fn urls(input: &[u8]) {
 
     let (before, after) = text.split_once('|').unwrap_or((&text, ""));
     let unencoded = format!("postgresql://app:{before}{SECRET}{after}@db/shop");
-    let error = url::parse(&unencoded).err().unwrap_or_default();
+    let error = url::parse(&unencoded)
+        .err()
+        .map(|error| error.to_string())
+        .unwrap_or_default();
     assert!(!error.contains(SECRET), "{unencoded:?}: {error}");
     assert!(
         !without_password(&unencoded).contains(SECRET),

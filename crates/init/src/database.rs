@@ -389,7 +389,9 @@ fn setup_script(
 
     let guard = manual_guards::for_spec(&request.boundary.spec)
         .ok_or_else(|| invalid("it has no set-up script".to_owned()))?;
-    guard.setup_script(&request).map_err(invalid)
+    guard
+        .setup_script(&request)
+        .map_err(|error| invalid(error.to_string()))
 }
 
 fn roles_sql(operator: &str, proposal: &Proposal) -> String {

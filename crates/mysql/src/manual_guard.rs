@@ -7,10 +7,10 @@ use fencedlock_core::{
     util::sql::render,
 };
 use fencedlock_store::{
-    ConnectionSource,
+    ConnectionSource, StoreError,
     manual_guard::{
-        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, TestGuardRequest,
-        nothing_removed,
+        GuardPurge, GuardRemoval, ManualGuard, ManualGuardError, RemovalRequest, SetupRequest,
+        TestGuardRequest, nothing_removed,
     },
 };
 use futures::future::BoxFuture;
@@ -47,7 +47,7 @@ const TO_REMOVE: &str = "connect as an administrator or as the operator's user. 
 pub struct MySqlManualGuard;
 
 impl ManualGuard for MySqlManualGuard {
-    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
+    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, ManualGuardError> {
         let SetupRequest {
             operator,
             has_database_epochs,
@@ -57,9 +57,15 @@ impl ManualGuard for MySqlManualGuard {
         let (namespace, boundary) = request.names();
         let spec = &request.boundary.spec;
 
-        let mysql = spec.mysql.as_ref().ok_or("spec.mysql is required")?;
+        let mysql = spec
+            .mysql
+            .as_ref()
+            .ok_or(ManualGuardError::MissingField("spec.mysql"))?;
         if request.is_external_lock && !has_database_epochs {
-            return Err("--external-lock: MySQL needs a Lease or --database-epochs".to_owned());
+            return Err(ManualGuardError::InvalidFlag {
+                flag: "--external-lock",
+                problem: "MySQL needs a Lease or --database-epochs".to_owned(),
+            });
         }
 
         let names = mysql.declared().names().flat_map(<[&str; 2]>::from);
@@ -75,9 +81,7 @@ impl ManualGuard for MySqlManualGuard {
         // The command-line client interprets these itself.
         if let Some(name) = names.find(|name| name.contains(|c: char| c.is_control() || c == '\\'))
         {
-            return Err(format!(
-                "{name:?} has a backslash or control character, so it cannot be in a script"
-            ));
+            return Err(ManualGuardError::UnsafeName(name.to_owned()));
         }
 
         let mode = spec.mode_or_default();
@@ -99,9 +103,12 @@ impl ManualGuard for MySqlManualGuard {
                         .iter()
                         .any(|user| user == split_account(worker).0) =>
             {
-                Err(format!(
-                    "--worker-role: {worker:?} is the operator's user or in sharedWith: choose a new name"
-                ))
+                Err(ManualGuardError::InvalidFlag {
+                    flag: "--worker-role",
+                    problem: format!(
+                        "{worker:?} is the operator's user or in sharedWith: choose a new name"
+                    ),
+                })
             }
             Some(worker) => Ok(header + &worker_user(&template, mysql, worker)),
             None => Ok(header
@@ -117,7 +124,7 @@ impl ManualGuard for MySqlManualGuard {
             .any(|scheme| url.trim().starts_with(scheme))
     }
 
-    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
+    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, ManualGuardError> {
         Ok(format!(
             "This removes the guard of {}/{}: any user with write privileges can then write to its tables. First \
              delete the WriteBoundary; otherwise the operator reinstalls the guard.",
@@ -128,7 +135,7 @@ impl ManualGuard for MySqlManualGuard {
     fn remove<'a>(
         &self,
         request: &'a RemovalRequest<'a>,
-    ) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+    ) -> BoxFuture<'a, Result<GuardRemoval, ManualGuardError>> {
         Box::pin(async move {
             let template = Template::named(request.namespace, request.boundary, "");
 
@@ -147,14 +154,14 @@ impl ManualGuard for MySqlManualGuard {
                 })
             };
 
-            removed.await.map_err(|error| explain(&error, TO_REMOVE))
+            removed.await.map_err(|error| explain(error, TO_REMOVE))
         })
     }
 
     fn purge<'a>(
         &self,
         request: &'a RemovalRequest<'a>,
-    ) -> BoxFuture<'a, Result<GuardPurge, String>> {
+    ) -> BoxFuture<'a, Result<GuardPurge, ManualGuardError>> {
         Box::pin(async move {
             let template = Template::named(request.namespace, request.boundary, "");
 
@@ -177,7 +184,7 @@ impl ManualGuard for MySqlManualGuard {
             };
 
             let (mut removal, highest_epoch, schema) =
-                purged.await.map_err(|error| explain(&error, TO_REMOVE))?;
+                purged.await.map_err(|error| explain(error, TO_REMOVE))?;
 
             describe_purge(&mut removal, highest_epoch, schema);
 
@@ -191,15 +198,14 @@ impl ManualGuard for MySqlManualGuard {
     fn install_for_tests<'a>(
         &self,
         request: &'a TestGuardRequest<'a>,
-    ) -> BoxFuture<'a, Result<(), String>> {
+    ) -> BoxFuture<'a, Result<(), ManualGuardError>> {
         Box::pin(async move {
             let installed = async {
                 let session = &mut connect(request.connection).await?.0;
                 Box::pin(for_tests::install(session, request)).await
             };
             installed.await.map_err(|error| {
-                explain(
-                    &error,
+                explain(error,
                     "connect as the test server's administrator, and pass the tests' user as --worker-role",
                 )
             })
@@ -210,14 +216,14 @@ impl ManualGuard for MySqlManualGuard {
         &self,
         connection: &'a ConnectionSource,
         is_confirmed: bool,
-    ) -> BoxFuture<'a, Result<Vec<String>, String>> {
+    ) -> BoxFuture<'a, Result<Vec<String>, ManualGuardError>> {
         Box::pin(async move {
             let opened = async {
                 let (mut session, schema) = connect(connection).await?;
                 copy::open(&mut session, schema.as_deref(), is_confirmed).await
             };
             opened.await.map_err(|error| {
-                explain(&error, "connect as the administrator of the copy's server")
+                explain(error, "connect as the administrator of the copy's server")
             })
         })
     }
@@ -253,7 +259,7 @@ fn describe_purge(
             );
         }
         Err(error) => {
-            let cause = explain(&error, TO_REMOVE);
+            let cause = explain(error, TO_REMOVE);
             removal.warning = Some(format!(
                 "schema {SCHEMA} was not dropped, so repeat the command: {cause}"
             ));
@@ -281,16 +287,16 @@ async fn warn_of_other_guards(session: &mut Session) -> Option<String> {
 }
 
 /// Describes an error, with the remedy if the user lacks a privilege.
-fn explain(error: &Error, remedy: &str) -> String {
-    if error.is_denied() {
-        format!("{error}: {remedy}")
-    } else if error.is_busy() {
-        format!(
+fn explain(error: Error, remedy: &str) -> ManualGuardError {
+    let message = match error {
+        Error::Other(error) => return error.into(),
+        _ if error.is_denied() => format!("{error}: {remedy}"),
+        _ if error.is_busy() => format!(
             "{error}: an open transaction uses a guarded table or key. Repeat the command once it has ended"
-        )
-    } else {
-        error.to_string()
-    }
+        ),
+        _ => error.to_string(),
+    };
+    StoreError::refused(message).into()
 }
 
 fn describe_removed(template: &Template, removed: &Removed) -> String {

@@ -4,8 +4,8 @@ use fencedlock_core::api::GuardMode;
 use fencedlock_store::{
     ConnectionSource, Connector, StoreError,
     manual_guard::{
-        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, TestGuardRequest,
-        nothing_removed,
+        GuardPurge, GuardRemoval, ManualGuard, ManualGuardError, RemovalRequest, SetupRequest,
+        TestGuardRequest, nothing_removed,
     },
 };
 use futures::future::BoxFuture;
@@ -28,7 +28,7 @@ use crate::connection::settings::ConnectionConfig;
 pub struct PostgresManualGuard;
 
 impl ManualGuard for PostgresManualGuard {
-    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
+    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, ManualGuardError> {
         let SetupRequest {
             operator,
             worker_role,
@@ -37,7 +37,10 @@ impl ManualGuard for PostgresManualGuard {
         let (namespace, boundary) = request.names();
         let spec = &request.boundary.spec;
 
-        let postgres = spec.postgres.as_ref().ok_or("spec.postgres is required")?;
+        let postgres = spec
+            .postgres
+            .as_ref()
+            .ok_or(ManualGuardError::MissingField("spec.postgres"))?;
         let mode = spec.mode_or_default();
 
         let reference = BoundaryRef {
@@ -59,7 +62,7 @@ impl ManualGuard for PostgresManualGuard {
             return Ok(script::worker_role(&template, worker));
         }
 
-        checked::require_keys(&template).map_err(|error| error.to_string())?;
+        checked::require_keys(&template)?;
         let role = if template.layout.lists_no_tables() {
             "an administrator"
         } else {
@@ -84,7 +87,7 @@ impl ManualGuard for PostgresManualGuard {
             .is_none_or(|(scheme, _)| scheme.contains("postgres") || scheme.contains('='))
     }
 
-    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
+    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, ManualGuardError> {
         Ok(format!(
             "This removes the guard of {}/{}: any role with write privileges can then write to its tables. \
              First delete the WriteBoundary, or the operator reinstalls the guard.",
@@ -95,7 +98,7 @@ impl ManualGuard for PostgresManualGuard {
     fn remove<'a>(
         &self,
         request: &'a RemovalRequest<'a>,
-    ) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+    ) -> BoxFuture<'a, Result<GuardRemoval, ManualGuardError>> {
         Box::pin(async move {
             let RemovalRequest {
                 connection,
@@ -104,13 +107,9 @@ impl ManualGuard for PostgresManualGuard {
                 ..
             } = *request;
 
-            let mut session = connect(connection)
-                .await
-                .map_err(|error| error.to_string())?;
+            let mut session = connect(connection).await?;
             let names = ObjectNames::new(namespace, boundary, "");
-            let Removed { tables, had_checks } = removal::remove(&mut session, &names)
-                .await
-                .map_err(|error| error.to_string())?;
+            let Removed { tables, had_checks } = removal::remove(&mut session, &names).await?;
 
             let found_nothing = tables.is_empty() && !had_checks;
             let warning = if found_nothing {
@@ -138,15 +137,11 @@ impl ManualGuard for PostgresManualGuard {
     fn purge<'a>(
         &self,
         request: &'a RemovalRequest<'a>,
-    ) -> BoxFuture<'a, Result<GuardPurge, String>> {
+    ) -> BoxFuture<'a, Result<GuardPurge, ManualGuardError>> {
         Box::pin(async move {
             let names = ObjectNames::new(request.namespace, request.boundary, "");
-            let mut session = connect(request.connection)
-                .await
-                .map_err(|error| error.to_string())?;
-            let purged = removal::purge(&mut session, &names)
-                .await
-                .map_err(|error| error.to_string())?;
+            let mut session = connect(request.connection).await?;
+            let purged = removal::purge(&mut session, &names).await?;
 
             let warning = if purged.objects == 0 {
                 warn_of_other_guards(&session).await?
@@ -168,26 +163,18 @@ impl ManualGuard for PostgresManualGuard {
     fn install_for_tests<'a>(
         &self,
         request: &'a TestGuardRequest<'a>,
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            install_for_tests(request)
-                .await
-                .map_err(|error| error.to_string())
-        })
+    ) -> BoxFuture<'a, Result<(), ManualGuardError>> {
+        Box::pin(async move { Ok(install_for_tests(request).await?) })
     }
 
     fn open_copy<'a>(
         &self,
         connection: &'a ConnectionSource,
         is_confirmed: bool,
-    ) -> BoxFuture<'a, Result<Vec<String>, String>> {
+    ) -> BoxFuture<'a, Result<Vec<String>, ManualGuardError>> {
         Box::pin(async move {
-            let mut session = connect(connection)
-                .await
-                .map_err(|error| error.to_string())?;
-            opening::open_copy(&mut session, is_confirmed)
-                .await
-                .map_err(|error| error.to_string())
+            let mut session = connect(connection).await?;
+            Ok(opening::open_copy(&mut session, is_confirmed).await?)
         })
     }
 }
@@ -198,21 +185,20 @@ fn require_new_worker_role(
     shared_with: &[String],
     worker: &str,
     operator: &str,
-) -> Result<(), String> {
-    if template.layout.lists_no_tables() {
-        return Err(
-            "--worker-role: the boundary lists no table that the role could be given: add \
-                            spec.postgres.sharedTables first"
-                .to_owned(),
-        );
-    }
+) -> Result<(), ManualGuardError> {
+    let problem = if template.layout.lists_no_tables() {
+        "the boundary lists no table that the role could be given: add spec.postgres.sharedTables first"
+            .to_owned()
+    } else if shared_with.iter().any(|role| role == worker) || worker == operator {
+        format!("{worker:?} is the operator's role or in sharedWith: choose a new name")
+    } else {
+        return Ok(());
+    };
 
-    if shared_with.iter().any(|role| role == worker) || worker == operator {
-        return Err(format!(
-            "--worker-role: {worker:?} is the operator's role or in sharedWith: choose a new name"
-        ));
-    }
-    Ok(())
+    Err(ManualGuardError::InvalidFlag {
+        flag: "--worker-role",
+        problem,
+    })
 }
 
 async fn connect(connection: &ConnectionSource) -> Result<Session, StoreError> {
@@ -258,11 +244,9 @@ async fn install_for_tests(request: &TestGuardRequest<'_>) -> Result<(), StoreEr
     session.run(&script::installation(&template, None)).await
 }
 
-async fn warn_of_other_guards(session: &Session) -> Result<Option<String>, String> {
+async fn warn_of_other_guards(session: &Session) -> Result<Option<String>, StoreError> {
     Ok(nothing_removed(
-        &removal::remaining_triggers(session)
-            .await
-            .map_err(|error| error.to_string())?,
+        &removal::remaining_triggers(session).await?,
     ))
 }
 

@@ -1,6 +1,9 @@
 //! `fencedlock guard` for Redis: the commands that create the operator's user, and the removal of a guard.
 
-use fencedlock_store::manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest};
+use fencedlock_store::{
+    StoreError,
+    manual_guard::{GuardRemoval, ManualGuard, ManualGuardError, RemovalRequest, SetupRequest},
+};
 use futures::future::BoxFuture;
 
 use super::{
@@ -13,24 +16,25 @@ const SCHEMES: [&str; 4] = ["redis://", "rediss://", "valkey://", "valkeys://"];
 pub struct RedisManualGuard;
 
 impl ManualGuard for RedisManualGuard {
-    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
+    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, ManualGuardError> {
         let operator = request.operator;
         let (namespace, boundary) = request.names();
         let spec = &request.boundary.spec;
 
         if request.worker_role.is_some() {
-            return Err(
-                "--worker-role applies only to type Postgres: the operator creates each owner's Redis user"
-                    .to_owned(),
-            );
+            return Err(ManualGuardError::UnsupportedFlag {
+                flag: "--worker-role",
+                stores: "type Postgres",
+                remedy: "the operator creates each owner's Redis user",
+            });
         }
 
         let is_special = |c: char| c.is_whitespace() || c.is_control() || "\"'\\".contains(c);
         if operator.is_empty() || operator.contains(is_special) {
-            return Err(format!(
-                "--operator-role {operator:?} is not a valid Redis user name: use one without whitespace, \
-                 quotes or backslashes"
-            ));
+            return Err(ManualGuardError::InvalidOperator {
+                name: operator.to_owned(),
+                store: "Redis",
+            });
         }
 
         let script = format!(
@@ -67,7 +71,7 @@ impl ManualGuard for RedisManualGuard {
             .any(|scheme| url.trim_start().starts_with(scheme))
     }
 
-    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
+    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, ManualGuardError> {
         Ok(format!(
             "This removes the owners' users of lock {} from the server at the URL. First delete the \
              WriteBoundary, and switch your applications back to their own users.",
@@ -78,7 +82,7 @@ impl ManualGuard for RedisManualGuard {
     fn remove<'a>(
         &self,
         request: &'a RemovalRequest<'a>,
-    ) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+    ) -> BoxFuture<'a, Result<GuardRemoval, ManualGuardError>> {
         Box::pin(async move {
             let RemovalRequest {
                 connection,
@@ -89,7 +93,7 @@ impl ManualGuard for RedisManualGuard {
 
             let (users, warning) = remove(connection, namespace, lock)
                 .await
-                .map_err(|error| error.to_string())?;
+                .map_err(StoreError::from)?;
 
             let summary = if users.is_empty() {
                 format!("the server has no users of lock {namespace}/{lock}")
@@ -104,14 +108,17 @@ impl ManualGuard for RedisManualGuard {
     }
 }
 
-fn required_lock<'a>(request: &RemovalRequest<'a>) -> Result<&'a str, String> {
+fn required_lock<'a>(request: &RemovalRequest<'a>) -> Result<&'a str, ManualGuardError> {
     let RemovalRequest {
         namespace,
         boundary,
         lock,
         ..
     } = *request;
-    lock.ok_or_else(|| {
-        format!("--lock: specify the lock of {namespace}/{boundary}, because Redis users are named after it")
+    lock.ok_or_else(|| ManualGuardError::InvalidFlag {
+        flag: "--lock",
+        problem: format!(
+            "specify the lock of {namespace}/{boundary}, because Redis users are named after it"
+        ),
     })
 }

@@ -2,8 +2,41 @@
 
 use fencedlock_core::api::WriteBoundary;
 use futures::future::BoxFuture;
+use thiserror::Error;
 
-use super::access::ConnectionSource;
+use super::{access::ConnectionSource, error::StoreError};
+
+/// Why a manual operation on a guard failed. Each message names the remedy.
+#[derive(Debug, Error)]
+pub enum ManualGuardError {
+    /// The boundary lacks the section of its type.
+    #[error("{0} is required")]
+    MissingField(&'static str),
+    /// A flag is missing, or its value does not suit this boundary.
+    #[error("{flag}: {problem}")]
+    InvalidFlag { flag: &'static str, problem: String },
+    /// A flag has no meaning for this type of store.
+    #[error("{flag} applies only to {stores}: {remedy}")]
+    UnsupportedFlag {
+        flag: &'static str,
+        stores: &'static str,
+        remedy: &'static str,
+    },
+    /// The operation exists only for SQL databases.
+    #[error("FENCEDLOCK_DATABASE_URL: use a postgresql:// or mysql:// URL")]
+    NotSql,
+    /// The command-line client that applies the script would interpret a part of this name.
+    #[error("{0:?} has a backslash or control character, so it cannot be in a script")]
+    UnsafeName(String),
+    /// The store allows no user with the operator's name.
+    #[error(
+        "--operator-role {name:?} is not a valid {store} user name: use one without whitespace, quotes or backslashes"
+    )]
+    InvalidOperator { name: String, store: &'static str },
+    /// The store is unreachable, or has refused the operation.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
 
 /// The input of a set-up script.
 pub struct SetupRequest<'a> {
@@ -79,40 +112,44 @@ pub struct GuardPurge {
     pub highest_epoch: Option<u64>,
 }
 
-/// The manual operations on one type of guard. Errors are messages for the user.
+/// The manual operations on one type of guard.
 pub trait ManualGuard: Sync {
     /// The script that an administrator runs to prepare the store for the operator.
-    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String>;
+    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, ManualGuardError>;
 
     /// Whether a connection string is for this type of store.
     fn accepts_url(&self, url: &str) -> bool;
 
     /// Describes the effect of [`Self::remove`], and the steps to take first.
-    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String>;
+    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, ManualGuardError>;
 
     /// Removes the guard permanently.
     fn remove<'a>(
         &self,
         request: &'a RemovalRequest<'a>,
-    ) -> BoxFuture<'a, Result<GuardRemoval, String>>;
+    ) -> BoxFuture<'a, Result<GuardRemoval, ManualGuardError>>;
 
     /// Removes the guard, its fences and every other object of the boundary, and the schema once it is empty.
     /// Never removes a ledger.
     fn purge<'a>(
         &self,
         _request: &'a RemovalRequest<'a>,
-    ) -> BoxFuture<'a, Result<GuardPurge, String>> {
-        Box::pin(async { Err("--purge applies only to PostgreSQL and MySQL: omit it".to_owned()) })
+    ) -> BoxFuture<'a, Result<GuardPurge, ManualGuardError>> {
+        Box::pin(async {
+            Err(ManualGuardError::UnsupportedFlag {
+                flag: "--purge",
+                stores: "PostgreSQL and MySQL",
+                remedy: "omit it",
+            })
+        })
     }
 
     /// Installs a guard for tests. It changes nothing if the lock has another guard there, or an operator uses the database.
     fn install_for_tests<'a>(
         &self,
         _request: &'a TestGuardRequest<'a>,
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async {
-            Err("FENCEDLOCK_DATABASE_URL: use a postgresql:// or mysql:// URL".to_owned())
-        })
+    ) -> BoxFuture<'a, Result<(), ManualGuardError>> {
+        Box::pin(async { Err(ManualGuardError::NotSql) })
     }
 
     /// Opens every guard in a test copy of a database, for every role. Returns their boundaries as
@@ -121,9 +158,7 @@ pub trait ManualGuard: Sync {
         &self,
         _connection: &'a ConnectionSource,
         _is_confirmed: bool,
-    ) -> BoxFuture<'a, Result<Vec<String>, String>> {
-        Box::pin(async {
-            Err("FENCEDLOCK_DATABASE_URL: use a postgresql:// or mysql:// URL".to_owned())
-        })
+    ) -> BoxFuture<'a, Result<Vec<String>, ManualGuardError>> {
+        Box::pin(async { Err(ManualGuardError::NotSql) })
     }
 }

@@ -158,7 +158,7 @@ impl Kubernetes {
     pub(super) fn fences(
         &self,
         resolved: &[ResolvedTarget],
-    ) -> Result<Vec<Option<ObjectFence>>, String> {
+    ) -> Result<Vec<Option<ObjectFence>>, stamp::UnreadableFence> {
         resolved
             .iter()
             .flat_map(|resolved| &resolved.objects)
@@ -195,7 +195,7 @@ impl Kubernetes {
 
         let desired = self.desired_fence(owner);
         let resolved = self.targets().await?.resolved;
-        let current = self.fences(&resolved).map_err(StoreError::refused)?;
+        let current = self.fences(&resolved)?;
         if let Some(ahead) = current
             .into_iter()
             .flatten()
@@ -311,12 +311,7 @@ impl Kubernetes {
 
     async fn read_fence(&self) -> Result<Observation, StoreError> {
         let resolved = self.targets().await?.resolved;
-        let highest = self
-            .fences(&resolved)
-            .map_err(StoreError::refused)?
-            .into_iter()
-            .flatten()
-            .max();
+        let highest = self.fences(&resolved)?.into_iter().flatten().max();
 
         let identity = self.identity().await?;
         // Without enforcing policies, any writer could have forged the fence.

@@ -39,15 +39,20 @@ pub(crate) async fn read(client: &Client) -> Result<Vec<SubjectExemption>, Store
     })
 }
 
-fn parse(text: &str) -> Result<Vec<SubjectExemption>, String> {
-    let list: Vec<SubjectExemption> =
-        serde_json::from_str(text).map_err(|error| error.to_string())?;
+#[derive(Debug, thiserror::Error)]
+enum InvalidList {
+    #[error(transparent)]
+    Syntax(#[from] serde_json::Error),
+    #[error("entry {0} needs a reason, and either user or group")]
+    Entry(usize),
+}
+
+fn parse(text: &str) -> Result<Vec<SubjectExemption>, InvalidList> {
+    let list: Vec<SubjectExemption> = serde_json::from_str(text)?;
     match list.iter().position(|entry| {
         entry.user.is_some() == entry.group.is_some() || entry.reason.trim().is_empty()
     }) {
-        Some(index) => Err(format!(
-            "entry {index} needs a reason, and either user or group"
-        )),
+        Some(index) => Err(InvalidList::Entry(index)),
         None => Ok(list),
     }
 }

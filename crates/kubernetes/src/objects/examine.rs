@@ -362,9 +362,10 @@ impl Kubernetes {
         }) = &targets
         {
             diagnosis.notes.extend(missing_targets(resolved));
-            diagnosis
-                .findings
-                .add(&Reason::TargetShared, self.fences(resolved).err());
+            diagnosis.findings.add(
+                &Reason::TargetShared,
+                self.fences(resolved).err().map(|error| error.to_string()),
+            );
             let uninstalled = uninstalled.as_ref().map(ToString::to_string);
             if request.has_new_crds {
                 diagnosis.notes.extend(uninstalled);
@@ -487,7 +488,7 @@ impl Kubernetes {
     ) -> Result<TargetFences, StoreError> {
         let (fences, mut conflict) = match self.fences(resolved) {
             Ok(fences) => (fences, None),
-            Err(reason) => (Vec::new(), Some(reason)),
+            Err(error) => (Vec::new(), Some(error.to_string())),
         };
 
         let expected = request

@@ -283,7 +283,7 @@ impl NamedTargetRecord<'_> {
                 .await
                 .map_err(StampError::Failed)?
             {
-                return Err(reason.into());
+                return Err(StampError::Failed(StoreError::refused(reason)));
             }
 
             if !self.update_entries(data, &entries) {

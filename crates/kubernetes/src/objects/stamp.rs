@@ -262,22 +262,42 @@ pub(super) fn is_enforced(object: &ObjectMeta) -> bool {
             .is_some_and(|labels| labels.get(MODE).is_some_and(|mode| mode == "Enforce"))
 }
 
+/// Why an object has no readable fence of a boundary.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum UnreadableFence {
+    #[error(
+        "object {object:?} is fenced by write boundary {boundary:?}, and an object belongs to one lock: remove it \
+         from one of the two boundaries"
+    )]
+    OtherBoundary { object: String, boundary: String },
+    /// A write has bypassed the guard.
+    #[error(
+        "object {object:?} carries {epoch:?}, which is not an epoch: remove its labels and annotations under {PREFIX}"
+    )]
+    InvalidEpoch { object: String, epoch: String },
+}
+
+impl From<UnreadableFence> for StoreError {
+    fn from(error: UnreadableFence) -> Self {
+        Self::refused(error.to_string())
+    }
+}
+
 /// The fence on an object of this boundary; `None` when it carries none.
-///
-/// # Errors
-/// Another boundary guards the object, or its fence is malformed, which means that a write bypassed the
-/// guard.
-pub(crate) fn read(object: &ObjectMeta, boundary: &str) -> Result<Option<ObjectFence>, String> {
+pub(crate) fn read(
+    object: &ObjectMeta,
+    boundary: &str,
+) -> Result<Option<ObjectFence>, UnreadableFence> {
     let name = object.name.as_deref().unwrap_or_default();
 
     let Some(labelled) = boundary_of(object) else {
         return Ok(None);
     };
     if labelled != boundary {
-        return Err(format!(
-            "object {name:?} is fenced by write boundary {labelled:?}, and an object belongs to one lock: \
-             remove it from one of the two boundaries"
-        ));
+        return Err(UnreadableFence::OtherBoundary {
+            object: name.to_owned(),
+            boundary: labelled.to_owned(),
+        });
     }
 
     if !is_stamped(object) {
@@ -291,11 +311,9 @@ pub(crate) fn read(object: &ObjectMeta, boundary: &str) -> Result<Option<ObjectF
         .ok()
         .filter(|number| number.to_string() == epoch)
         .and_then(|number| Epoch::new(number).ok());
-    let number = number.ok_or_else(|| {
-        format!(
-            "object {name:?} carries {epoch:?}, which is not an epoch: remove its labels and \
-                 annotations under {PREFIX}"
-        )
+    let number = number.ok_or_else(|| UnreadableFence::InvalidEpoch {
+        object: name.to_owned(),
+        epoch: epoch.to_owned(),
     })?;
 
     let text = |key| annotation(object, key).unwrap_or_default().to_owned();
@@ -314,9 +332,9 @@ pub(super) enum StampError {
     Failed(StoreError),
 }
 
-impl From<String> for StampError {
-    fn from(reason: String) -> Self {
-        Self::Failed(StoreError::refused(reason))
+impl From<UnreadableFence> for StampError {
+    fn from(error: UnreadableFence) -> Self {
+        Self::Failed(error.into())
     }
 }
 
@@ -428,6 +446,7 @@ mod tests {
         assert!(
             read(&stamped, "other")
                 .unwrap_err()
+                .to_string()
                 .contains("fenced by write boundary \"db\"")
         );
         let annotations = stamped.annotations.as_ref().unwrap();
@@ -539,6 +558,7 @@ mod tests {
             assert!(
                 read(&object, "db")
                     .unwrap_err()
+                    .to_string()
                     .contains("which is not an epoch"),
                 "{epoch}"
             );

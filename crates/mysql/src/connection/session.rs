@@ -135,8 +135,7 @@ impl Session {
             ));
         }
 
-        session.flavor =
-            flavor(&session.one("select version()").await?.text(0)).map_err(Error::Unsupported)?;
+        session.flavor = flavor(&session.one("select version()").await?.text(0))?;
         let own_settings = match session.flavor {
             Flavor::MySql => "set session information_schema_stats_expiry = 0;",
             Flavor::MariaDb => "set session max_error_count = 65535, sql_notes = 1;",
@@ -313,15 +312,15 @@ impl Drop for Session {
 }
 
 /// Identifies the server by its version, or explains why the guard cannot work on it.
-fn flavor(version: &str) -> Result<Flavor, String> {
+fn flavor(version: &str) -> Result<Flavor> {
     let lower = version.to_ascii_lowercase();
     if ["vitess", "planetscale", "tidb"]
         .iter()
         .any(|name| lower.contains(name))
     {
-        return Err(format!(
+        return Err(Error::Unsupported(format!(
             "the server ({version}) has no triggers, so it cannot be guarded: declare it as type External"
-        ));
+        )));
     }
 
     let numbers: Vec<u32> = lower
@@ -334,9 +333,9 @@ fn flavor(version: &str) -> Result<Flavor, String> {
         (Flavor::MySql, [8, 0, 29])
     };
     if numbers.as_slice() < oldest.as_slice() {
-        return Err(format!(
+        return Err(Error::Unsupported(format!(
             "the server ({version}) is too old: upgrade to MySQL 8.0.29 or MariaDB 10.6"
-        ));
+        )));
     }
     Ok(flavor)
 }
@@ -359,7 +358,7 @@ mod tests {
             "10.5.9-MariaDB",
             "",
         ] {
-            assert!(flavor(version).unwrap_err().contains(version));
+            assert!(flavor(version).unwrap_err().to_string().contains(version));
         }
     }
 }

@@ -7,6 +7,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use fencedlock_store::resolve::TlsPaths;
 use percent_encoding::{percent_decode, percent_decode_str};
+use thiserror::Error;
 use tokio_postgres::{Config, config::TargetSessionAttrs};
 
 /// A parsed connection URL.
@@ -17,12 +18,37 @@ pub struct ConnectionUrl {
     pub paths: TlsPaths,
 }
 
-const NOT_A_URL: &str =
-    "is not a connection URL: postgresql://user:password@host:5432/database?sslmode=verify-full";
-/// The error for a URL in which part of a password may have been misparsed. It therefore quotes no input.
-const NOT_ENCODED: &str = "cannot be parsed: percent-encode special characters in the user name and \
-    password: @ as %40, / as \
-     %2F, ? as %3F, % as %25";
+/// Why a URL cannot be used. The caller prefixes the message with the URL's source. No error contains part of a
+/// password, even for a malformed URL.
+#[derive(Debug, PartialEq, Eq, Error)]
+pub enum UrlError {
+    #[error(
+        "is not a connection URL: postgresql://user:password@host:5432/database?sslmode=verify-full"
+    )]
+    UnknownScheme,
+    /// Part of a password may have been misparsed, so the message quotes no input.
+    #[error(
+        "cannot be parsed: percent-encode special characters in the user name and password: @ as %40, / as %2F, ? as \
+         %3F, % as %25"
+    )]
+    NotEncoded,
+    #[error("cannot be parsed: a JDBC URL takes the login as ?user=…&password=…")]
+    JdbcLoginBeforeHost,
+    /// It has the start of the parameter's name.
+    #[error(
+        "cannot be used: it has an unsupported JDBC parameter `{0}…`: remove it, or set the host in spec.connection"
+    )]
+    UnsupportedJdbcParameter(&'static str),
+    #[error("cannot be used: sslmode {0:?} is not one of {modes}", modes = SSL_MODES.join(", "))]
+    UnknownSslMode(String),
+    /// The driver rejects a parameter, and may say why.
+    #[error("cannot be used{}", .0.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default())]
+    RejectedParameter(Option<String>),
+    #[error(
+        "names no server: add the host, or host=/run/postgresql for a socket in that directory"
+    )]
+    NoServer,
+}
 
 /// Every `sslmode` of libpq.
 const SSL_MODES: [&str; 6] = [
@@ -70,9 +96,8 @@ const JDBC_UNSUPPORTED: [&str; 8] = [
     "ssl",
 ];
 
-/// Parses a URL. The caller prefixes an error with the URL's source. No error contains part of a password,
-/// even for a malformed URL.
-pub fn parse(text: &str) -> Result<ConnectionUrl, String> {
+/// Parses a URL.
+pub fn parse(text: &str) -> Result<ConnectionUrl, UrlError> {
     if let Some(rest) = text.strip_prefix("jdbc:postgresql://") {
         return parse_jdbc(rest);
     }
@@ -80,7 +105,7 @@ pub fn parse(text: &str) -> Result<ConnectionUrl, String> {
     let rest = ["postgresql://", "postgres://"]
         .iter()
         .find_map(|scheme| text.strip_prefix(scheme))
-        .ok_or(NOT_A_URL)?;
+        .ok_or(UrlError::UnknownScheme)?;
 
     // The user information ends at the first @, unless a slash comes before it.
     let (user_info, rest) = match rest.find(['@', '/']) {
@@ -95,13 +120,13 @@ pub fn parse(text: &str) -> Result<ConnectionUrl, String> {
             .rsplit_once('@')
             .is_some_and(|(_, end)| end.contains(['/', '?']))
     {
-        return Err(NOT_ENCODED.to_owned());
+        return Err(UrlError::NotEncoded);
     }
 
     let values = parameters(user_info, location, query)?;
     from_parameters(values).map_err(|reason| {
         if query.contains('@') {
-            NOT_ENCODED.to_owned()
+            UrlError::NotEncoded
         } else {
             reason
         }
@@ -109,12 +134,10 @@ pub fn parse(text: &str) -> Result<ConnectionUrl, String> {
 }
 
 /// Parses the part of a JDBC URL after its scheme. Parameters that only tune the Java driver are ignored.
-fn parse_jdbc(rest: &str) -> Result<ConnectionUrl, String> {
+fn parse_jdbc(rest: &str) -> Result<ConnectionUrl, UrlError> {
     let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
     if location.contains('@') {
-        return Err(
-            "cannot be parsed: a JDBC URL takes the login as ?user=…&password=…".to_owned(),
-        );
+        return Err(UrlError::JdbcLoginBeforeHost);
     }
 
     let location = location.replace('+', "%20");
@@ -139,12 +162,7 @@ fn parse_jdbc(rest: &str) -> Result<ConnectionUrl, String> {
                     .into_iter()
                     .find(|prefix| key.starts_with(prefix))
                 {
-                    Some(prefix) => {
-                        return Err(format!(
-                            "cannot be used: it has an unsupported JDBC parameter `{prefix}…`: remove it, or set \
-                             the host in spec.connection"
-                        ));
-                    }
+                    Some(prefix) => return Err(UrlError::UnsupportedJdbcParameter(prefix)),
                     None => continue,
                 }
             }
@@ -163,7 +181,7 @@ fn parameters<'a>(
     user_info: &'a str,
     location: &'a str,
     query: &'a str,
-) -> Result<BTreeMap<&'a str, Cow<'a, str>>, String> {
+) -> Result<BTreeMap<&'a str, Cow<'a, str>>, UrlError> {
     let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
     let (servers, database) = location.split_once('/').unwrap_or((location, ""));
     let (hosts, ports): (Vec<_>, Vec<_>) = servers.split(',').map(split_host_port).unzip();
@@ -181,7 +199,7 @@ fn parameters<'a>(
         .collect();
 
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
-        let (key, value) = parameter.split_once('=').ok_or(NOT_ENCODED)?;
+        let (key, value) = parameter.split_once('=').ok_or(UrlError::NotEncoded)?;
         values.insert(key, value.into());
     }
     Ok(values)
@@ -196,7 +214,7 @@ fn split_host_port(text: &str) -> (&str, &str) {
     )
 }
 
-fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<ConnectionUrl, String> {
+fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<ConnectionUrl, UrlError> {
     let mut take = |key| values.remove(key).map(|value| decode(&value)).transpose();
     let mode = take("sslmode")?;
     let paths = TlsPaths {
@@ -219,7 +237,7 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
     let mut pairs = Vec::new();
     for (key, value) in values {
         if !key.chars().all(|c| c.is_ascii_lowercase() || c == '_') {
-            return Err(NOT_ENCODED.to_owned());
+            return Err(UrlError::NotEncoded);
         }
         pairs.push(format!(
             "{key}='{}'",
@@ -231,10 +249,7 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
         .join(" ")
         .parse()
         .map_err(|error: tokio_postgres::Error| {
-            let reason = std::error::Error::source(&error)
-                .map(|source| format!(": {source}"))
-                .unwrap_or_default();
-            format!("cannot be used{reason}")
+            UrlError::RejectedParameter(std::error::Error::source(&error).map(ToString::to_string))
         })?;
     if let Some(password) = password {
         config.password(percent_decode(password.as_bytes()).collect::<Vec<u8>>());
@@ -242,10 +257,7 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
 
     let servers = config.get_hosts().len().max(config.get_hostaddrs().len());
     if servers == 0 {
-        return Err(
-            "names no server: add the host, or host=/run/postgresql for a socket in that directory"
-                .to_owned(),
-        );
+        return Err(UrlError::NoServer);
     }
     if servers > 1 {
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
@@ -259,21 +271,16 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
 }
 
 /// Looks up an `sslmode` in [`SSL_MODES`].
-fn known_ssl_mode(mode: &str) -> Result<&'static str, String> {
+fn known_ssl_mode(mode: &str) -> Result<&'static str, UrlError> {
     let known = SSL_MODES.into_iter().find(|known| *known == mode);
-    known.ok_or_else(|| {
-        format!(
-            "cannot be used: sslmode {mode:?} is not one of {}",
-            SSL_MODES.join(", ")
-        )
-    })
+    known.ok_or_else(|| UrlError::UnknownSslMode(mode.to_owned()))
 }
 
-fn decode(text: &str) -> Result<String, String> {
+fn decode(text: &str) -> Result<String, UrlError> {
     percent_decode_str(text)
         .decode_utf8()
         .map(Cow::into_owned)
-        .map_err(|_| NOT_ENCODED.to_owned())
+        .map_err(|_| UrlError::NotEncoded)
 }
 
 #[cfg(test)]
@@ -439,7 +446,10 @@ mod tests {
             ("postgresql://app:p@ss/w#rd@db/app", "percent-encode"),
             ("postgresql://app:hun/ter2@db/app", "%2F"),
         ] {
-            let reason = parse(text).err().unwrap_or_else(|| panic!("{text}"));
+            let reason = parse(text)
+                .err()
+                .unwrap_or_else(|| panic!("{text}"))
+                .to_string();
             assert!(
                 reason.contains(expected) && !reason.contains("hun") && !reason.contains("ss/"),
                 "{text}: {reason}"
@@ -461,7 +471,8 @@ mod tests {
                     let decoded: Vec<u8> = percent_decode_str(&password).collect();
                     prop_assert_eq!(url.config.get_password().unwrap_or_default(), decoded);
                 }
-                Err(reason) => {
+                Err(error) => {
+                    let reason = error.to_string();
                     prop_assert!(password.contains(['@', '/']), "libpq would accept it: {}", reason);
                     let pieces: Vec<char> = password.chars().collect();
                     for piece in pieces.windows(3).map(|piece| piece.iter().collect::<String>()) {

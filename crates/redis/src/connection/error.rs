@@ -178,7 +178,7 @@ impl DriverError {
         if self.cause == DriverFault::WrongPassword {
             " Check the password. If a restart removed the operator's user, declare the users in the \
              server's files"
-        } else if self.to_string().contains("CertificateRequired") {
+        } else if self.source.to_string().contains("CertificateRequired") {
             ". Add a client certificate to the Secret, as tls.crt and tls.key"
         } else {
             ""
