@@ -16,12 +16,9 @@ image:
 # Secrets for a private registry, each as `{name: NAME}`.
 imagePullSecrets: []
 
-# Any number of replicas may run, with or without a leader: every step is a compare-and-swap or idempotent. Two give a faster
-# failover, and enable the PodDisruptionBudget and the topology spread.
+# The replicas elect a leader, which reconciles while the others stand by with warm caches. Two give a faster failover, and enable the
+# PodDisruptionBudget and the topology spread.
 replicas: 2
-leaderElection:
-  # One replica reconciles, and the others stand by with warm caches. This saves work; correctness does not depend on it.
-  enabled: true
 
 # How many locks are reconciled at the same time, 1 to 1024.
 concurrency: 16

@@ -54,8 +54,7 @@ pub(super) struct Args {
         value_name = "N"
     )]
     max_lock_series: usize,
-    /// Enable leader election, with a Lease in this namespace. This only avoids duplicate work: it is safe
-    /// for all replicas to be active
+    /// Enable leader election, with a Lease in this namespace. Without it, run only one replica
     #[arg(long, env = "FENCEDLOCK_ELECTION_NAMESPACE", value_name = "NAMESPACE")]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     election_namespace: Option<String>,

@@ -345,61 +345,6 @@ async fn redeclared_boundary_is_reactivated() {
     assert!(db.accepts(1, "x"));
 }
 
-/// Two replicas that describe one failure differently report it once each, without an update loop.
-#[tokio::test]
-async fn replicas_that_disagree_about_a_failure_do_not_fight() {
-    let lab = Lab::new().await;
-    let first_backends = MemoryBackends::default();
-    let second_backends = MemoryBackends::default();
-    first_backends
-        .of(&lab.namespace, "db")
-        .behave(Behaviour::Refuses);
-    let db = second_backends.of(&lab.namespace, "db");
-    let client = lab.operator_client().await;
-    let first =
-        lab.operator_with_client(client.clone(), &[&lab.namespace], Arc::new(first_backends));
-    lab.declare_boundary("db", boundary_spec("a", "Enforce"))
-        .await;
-    lab.declare_spec("a", critical_lock(&["db"])).await;
-    lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    let refused = lab
-        .until_condition("a", on::EPOCH_ACTIVE, "False", "ActivationFailed")
-        .await;
-    assert!(
-        refused.message.contains("permission denied"),
-        "{}",
-        refused.message
-    );
-    db.behave(Behaviour::Gone);
-    let second = lab.operator_with_client(client, &[&lab.namespace], Arc::new(second_backends));
-    lab.until("a", "the second replica's error", |s| {
-        condition_of(s, on::EPOCH_ACTIVE)
-            .message
-            .contains("connection refused")
-    })
-    .await;
-    let version = || async { lab.locks().get("a").await.unwrap().resource_version() };
-    // The second replica still copies the results of the boundary's first proofs into the status. After
-    // that, both keep reconciling without a write. In a fight, each reconcile would write.
-    eventually(
-        "two reconciles by each replica without a write",
-        async || {
-            let before = version().await;
-            let target_counts = (
-                first.reconciles_of(&lab, "a") + 2,
-                second.reconciles_of(&lab, "a") + 2,
-            );
-            eventually("two more reconciles by each replica", async || {
-                first.reconciles_of(&lab, "a") >= target_counts.0
-                    && second.reconciles_of(&lab, "a") >= target_counts.1
-            })
-            .await;
-            version().await == before
-        },
-    )
-    .await;
-}
-
 /// If the owner changes while its grant is Pending, the grant is abandoned and its epoch stays consumed.
 #[tokio::test]
 async fn an_abandoned_grant_consumes_its_epoch() {

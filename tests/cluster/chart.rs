@@ -50,7 +50,6 @@ fn all_options_on(namespaces: &[&str]) -> Value {
 fn all_options_off() -> Value {
     json!({
         "replicas": 0,
-        "leaderElection": {"enabled": false},
         "rbac": {"aggregate": false, "secretRole": false, "auditRole": false},
         "crds": {"enabled": false},
         "networkPolicy": {"enabled": false},

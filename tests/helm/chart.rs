@@ -36,6 +36,21 @@ fn a_value_that_is_wrong_or_misspelt_is_refused_by_its_name() {
     }
 }
 
+/// `helm upgrade --reuse-values` passes a stored `leaderElection`.
+#[test]
+fn the_replicas_elect_a_leader_whatever_the_stored_values_say() {
+    let default = render("a", "default", &json!({})).unwrap();
+    assert!(default.contains("FENCEDLOCK_ELECTION_NAMESPACE") && default.contains("a-election"));
+
+    for enabled in [true, false] {
+        let stored = json!({"leaderElection": {"enabled": enabled}});
+        assert!(
+            render("a", "default", &stored).unwrap() == default,
+            "{stored}"
+        );
+    }
+}
+
 /// The chart renders the generated CRDs verbatim, including the formatting of numbers.
 #[test]
 fn chart_installs_the_generated_crds() {

@@ -84,12 +84,10 @@ spec:
           value: "[::]:{{ .Values.metrics.port | int }}"
         - name: FENCEDLOCK_MAX_LOCK_SERIES
           value: {{ hasKey .Values.metrics "maxLockSeries" | ternary .Values.metrics.maxLockSeries 1000 | int | quote }}
-        {{- if .Values.leaderElection.enabled }}
         - name: FENCEDLOCK_ELECTION_NAMESPACE
           value: {{ .Release.Namespace }}
         - name: FENCEDLOCK_ELECTION_LEASE
           value: {{ include "fencedlock.name" . }}-operator
-        {{- end }}
         - name: FENCEDLOCK_DEPLOYMENT
           value: {{ .Release.Namespace }}/{{ include "fencedlock.name" . }}
         - name: FENCEDLOCK_LOG_FORMAT

@@ -106,7 +106,6 @@ subjects:
 - kind: ServiceAccount
   name: {{ include "fencedlock.serviceAccountName" . }}
   namespace: {{ .Release.Namespace }}
-{{- if .Values.leaderElection.enabled }}
 ---
 # The operator's own election. RBAC cannot limit create to a name.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -140,7 +139,6 @@ subjects:
 - kind: ServiceAccount
   name: {{ include "fencedlock.serviceAccountName" . }}
   namespace: {{ .Release.Namespace }}
-{{- end }}
 {{- if .Values.guard.enabled }}
 {{- $guard := printf "%s-%s-guard" (include "fencedlock.name" .) .Release.Namespace | trunc 63 | trimSuffix "-" }}
 ---

@@ -22,8 +22,8 @@ pub fn replica_name() -> String {
         .unwrap_or_else(|_| "fencedlock-operator".into())
 }
 
-/// Leader election among operator replicas. It is an efficiency-only lock that avoids duplicate work: every
-/// write is a compare-and-swap or idempotent, so a paused leader that resumes does no harm.
+/// Leader election among operator replicas. Safety does not depend on it: every write is a
+/// compare-and-swap or idempotent, so a paused leader that resumes does no harm.
 #[derive(Clone, Debug)]
 pub struct Election {
     /// The namespace of the Lease.
@@ -52,7 +52,7 @@ pub struct Settings {
     /// Server-side timeout of a watch request, after which the watch reconnects. A dead connection is
     /// detected 5 s later, and delays takeovers until then.
     pub watch_timeout: Duration,
-    /// Leader election settings. Without them, every replica reconciles.
+    /// Leader election settings. Without them, no other operator should serve the same namespaces.
     pub election: Option<Election>,
     /// The time beyond `watch_timeout` that a watch may get no response before `/livez` fails.
     pub watch_grace: Duration,

@@ -48,10 +48,7 @@ use super::{
         unclassified::Unclassified,
         watch_health::{self, WatchHealth, Watches},
     },
-    write::{
-        events::EventPublisher, replica_conflicts::RecentWrites, reservation::Reservations,
-        status::StatusWriter,
-    },
+    write::{events::EventPublisher, reservation::Reservations, status::StatusWriter},
 };
 
 /// The start time and the result of a fence read.
@@ -132,11 +129,10 @@ pub(super) struct ShardJobs {
     pub(super) cleanups: Arc<Cleanups>,
 }
 
-/// What writes to the API server, and the record of recent writes.
+/// What writes to the API server.
 pub(super) struct ShardWriters {
     pub(super) statuses: StatusWriter,
     pub(super) events: EventPublisher,
-    pub(super) recent_writes: RecentWrites,
     pub(super) reservations: Reservations,
     /// The record of enforcing guards. All shards share it.
     pub(super) record: Arc<GuardRecord>,
@@ -197,7 +193,6 @@ impl Shard {
             writers: ShardWriters {
                 statuses: StatusWriter::new(config.client.clone(), trimming_client.clone()),
                 events: EventPublisher::new(config.client.clone()),
-                recent_writes: RecentWrites::default(),
                 reservations: Reservations::new(config.client.clone()),
                 record: config.record,
             },
@@ -220,7 +215,7 @@ impl Shard {
         }
     }
 
-    /// Whether this replica is the leader. Always true without leader election.
+    /// Whether this replica is the leader.
     pub(super) fn is_leading(&self) -> bool {
         *self.is_leader.borrow()
     }
@@ -317,7 +312,6 @@ impl Shard {
         self.jobs.previews.forget_all();
         self.jobs.activations.forget_all();
         self.jobs.fence_reads.forget_all();
-        self.writers.recent_writes.forget_all();
     }
 
     /// Subscribes a lock to its Lease, unless the lock was deleted. Requeues the other locks on the old and
@@ -337,7 +331,6 @@ impl Shard {
         self.lock_queue.set_failing(key, false);
         self.follow_lease(key, None);
         self.caches.pods.follow(key, None);
-        self.writers.recent_writes.forget(key);
         self.minted.lock().remove(key);
     }
 

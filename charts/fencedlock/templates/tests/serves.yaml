@@ -28,12 +28,10 @@ spec:
     env:
     - name: FENCEDLOCK_NAMESPACES
       value: {{ join "," .Values.namespaces | quote }}
-    {{- if .Values.leaderElection.enabled }}
     - name: FENCEDLOCK_ELECTION_NAMESPACE
       value: {{ .Release.Namespace }}
     - name: FENCEDLOCK_ELECTION_LEASE
       value: {{ include "fencedlock.name" . }}-operator
-    {{- end }}
     securityContext:
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true

@@ -124,7 +124,7 @@ async fn update_status(
     }
 }
 
-/// Writes the planned status and Events, unless another replica has recorded a status that may be newer.
+/// Writes the planned status and Events, unless another leader has recorded a status that may be newer.
 async fn report(
     shard: &Shard,
     key: &ObjectKey,
@@ -134,10 +134,7 @@ async fn report(
 ) -> Result<RequeueAfter, Error> {
     // A rolled-back fence never waits: it is raised again only after the status shows the rollback.
     let may_write = plan.decision.needs_reactivation
-        || shard
-            .jobs
-            .proofs
-            .may_record(boundary, &plan.decision.status, observed.now);
+        || shard.jobs.proofs.may_record(key, &plan.decision.status);
 
     if may_write {
         write(shard, key, boundary, plan.decision, plan.status).await?;

@@ -1,5 +1,5 @@
 //! Reconciles one lock: facts → decision → writes. Every write is a compare-and-swap or idempotent, so
-//! crashes, retries and concurrent replicas are safe.
+//! crashes, retries and a deposed leader that still runs are safe.
 
 use std::{
     sync::Arc,
@@ -248,7 +248,7 @@ async fn apply(
         }
     };
 
-    let Stored { lock, deferred_for } = store(shard, key, &observed, &decision).await?;
+    let lock = store(shard, key, &observed, &decision).await?;
     shard.measure_grant(&lock, decision.grant.began.is_some(), started);
     shard
         .lock_queue
@@ -261,29 +261,16 @@ async fn apply(
         return Ok(Next::Continue(lock));
     }
 
-    Ok(Next::Wait(requeue_after(
-        shard,
-        &observed,
-        &decision,
-        deferred_for,
-    )))
+    Ok(Next::Wait(requeue_after(shard, &observed, &decision)))
 }
 
-/// The lock as it is stored after a decision was applied.
-struct Stored {
-    /// It has the decided status, unless the write was deferred.
-    lock: Arc<FencedLock>,
-    /// The time for which the write was deferred, to avoid overwriting another replica.
-    deferred_for: Option<Duration>,
-}
-
-/// Writes the status and then the Events of a decision, unless that is unnecessary or has to wait.
+/// Writes the status and then the Events of a decision, unless that is unnecessary. Returns the stored lock.
 async fn store(
     shard: &Shard,
     key: &ObjectKey,
     observed: &LockSnapshot,
     decision: &LockDecision,
-) -> Result<Stored, Error> {
+) -> Result<Arc<FencedLock>, Error> {
     let next = &decision.status;
     let before = observed.lock.status.clone().unwrap_or_default();
     // `validUntil` alone causes a write only if it is later, so that replicas do not overwrite each other.
@@ -308,34 +295,10 @@ async fn store(
         ..next.clone()
     };
     if before == with_recorded_details && !has_new_details {
-        return Ok(Stored {
-            lock: Arc::clone(&observed.lock),
-            deferred_for: None,
-        });
+        return Ok(Arc::clone(&observed.lock));
     }
 
-    if let Some(wait) = shard.writers.recent_writes.delay_before_overwrite(
-        key,
-        &before,
-        &decision.status,
-        Instant::now(),
-    ) {
-        if observed.freshness != Freshness::AllRead {
-            // A stale copy also differs from this process's last write. Read the lock again before assuming
-            // that another replica wrote.
-            return Err(Error::Conflict(format!("FencedLock {key}")));
-        }
-        return Ok(Stored {
-            lock: Arc::clone(&observed.lock),
-            deferred_for: Some(wait),
-        });
-    }
-
-    let recorded = record_status(shard, key, observed, decision, &before, display).await?;
-    Ok(Stored {
-        lock: recorded,
-        deferred_for: None,
-    })
+    record_status(shard, key, observed, decision, &before, display).await
 }
 
 /// Raises the reservation if the decision requires it. The inner error is one that the lock's status reports.
@@ -385,11 +348,6 @@ async fn record_status(
         .derived(key, |derived| derived.written_display = Some(display));
 
     shard.track_highest_epoch(&recorded);
-    shard.writers.recent_writes.record_write(
-        key,
-        &recorded.status.clone().unwrap_or_default(),
-        Instant::now(),
-    );
     if before.epoch != decision.status.epoch {
         facts::fences::forget_fences(shard, &observed.boundaries);
     }
@@ -455,12 +413,7 @@ fn activate(
 }
 
 /// The delay after which the lock must be reconciled even without an event.
-fn requeue_after(
-    shard: &Shard,
-    observed: &LockSnapshot,
-    decision: &LockDecision,
-    deferred_for: Option<Duration>,
-) -> RequeueAfter {
+fn requeue_after(shard: &Shard, observed: &LockSnapshot, decision: &LockDecision) -> RequeueAfter {
     let until_expiry = decision.until.map(wait_until);
 
     // Poll, because a restored permission produces no event while the watch keeps running.
@@ -479,7 +432,7 @@ fn requeue_after(
     let reserving = matches!(observed.reservation, Err(ReservationError::Unavailable(_)))
         .then_some(reservation::BACKOFF);
 
-    [until_expiry, poll, retry, reserving, deferred_for]
+    [until_expiry, poll, retry, reserving]
         .into_iter()
         .flatten()
         .min()

@@ -1,6 +1,6 @@
 //! Decides whether a reading of a guard's counter of refused writes is newer than the one in the status.
 //!
-//! Several replicas may read the counter. Each adds the difference to `status.guardCounter` in a write that is
+//! A deposed leader and its successor may both read the counter. Each adds the difference to `status.guardCounter` in a write that is
 //! conditional on the resourceVersion, so a refusal counts once as long as no outdated reading is used.
 
 /// A reading that the status does not include yet.

@@ -100,8 +100,8 @@ impl Drills {
     }
 }
 
-/// Chooses between the recorded drill and this process's. Every active replica runs a requested drill, and the
-/// first recorded result wins. Otherwise they would overwrite each other indefinitely.
+/// Chooses between the recorded drill and this process's. A deposed leader and its successor may both run a
+/// requested drill. The first recorded result wins, because the user may have read it.
 pub(super) fn drill_to_publish(boundary: &WriteBoundary, own: Option<Drill>) -> Option<Drill> {
     let recorded = boundary
         .status

@@ -21,6 +21,7 @@ use super::{
     drills::Drills,
     evidence::{FenceChange, ProofEvidence, moved_after},
     examination::Examined,
+    overlap::Overlap,
     publication::ProofPublication,
     schedule::{ExaminationStart, MIN_EXAMINATION_GAP, REEXAMINE_DELAY, Schedule},
 };
@@ -31,7 +32,6 @@ use crate::{
         background::JobProgress,
         schedule::{interval, next_slot},
     },
-    write::boundary_conflicts::Overwrite,
 };
 
 pub(super) struct Lifecycle {
@@ -39,6 +39,7 @@ pub(super) struct Lifecycle {
     pub(super) evidence: ProofEvidence,
     pub(super) publication: ProofPublication,
     pub(super) drills: Drills,
+    overlap: Overlap,
     /// The floor of the recovery that is due, because the store may have lost commits.
     pub(super) recovery_floor: Option<EpochFloor>,
     /// The floor and the result of that recovery, once it was tried.
@@ -104,6 +105,7 @@ impl Lifecycle {
                     .as_ref()
                     .and_then(|status| status.drill.clone()),
             },
+            overlap: Overlap::new(boundary.status.as_ref(), (!is_good).then_some(now)),
             recovery_floor: None,
             recovery: None,
             predates_leadership: false,
@@ -131,7 +133,6 @@ impl Lifecycle {
 
         self.publication.unreported.fence = None;
         self.publication.unreported.void = None;
-        self.publication.conflict.end();
         self.drills = Drills::default();
     }
 
@@ -219,25 +220,15 @@ impl Lifecycle {
         true
     }
 
-    /// Whether `next` may replace the recorded status. A conflict with another replica may cause a proof attempt.
-    pub(super) fn may_record(
-        &mut self,
-        boundary: &WriteBoundary,
-        next: &WriteBoundaryStatus,
-        now: Instant,
-        date: Timestamp,
-    ) -> bool {
-        let examined_at = self.evidence.last_started();
-        let interval = interval(&boundary.spec);
+    /// Whether `next` may replace the recorded status, which another leader may have written.
+    pub(super) fn may_record(&self, next: &WriteBoundaryStatus) -> bool {
+        self.overlap.may_record(next, self.evidence.last_started())
+    }
 
-        let overwrite =
-            self.publication
-                .conflict
-                .may_record(boundary, next, examined_at, interval, now, date);
-        if overwrite == Overwrite::AfterEarlyExamination {
-            self.schedule.reexamine(now);
-        }
-        overwrite == Overwrite::Now
+    /// The stored `status` includes all results.
+    pub(super) fn reported(&mut self, status: &WriteBoundaryStatus) {
+        self.publication.reported(status);
+        self.overlap.recorded(status);
     }
 
     /// A reconcile begins: follows the boundary's status, and records the progress of its proof. `Done(None)` means
@@ -364,8 +355,12 @@ impl Lifecycle {
         };
     }
 
-    /// Follows what another replica has recorded: a withdrawal of the contract, or a higher fence.
+    /// Follows what another leader has recorded: another verdict, a withdrawal of the contract, or a higher fence.
     fn follow_status(&mut self, boundary: &WriteBoundary, now: Instant) {
+        if self.overlap.follow(boundary.status.as_ref(), now) {
+            self.schedule.reexamine(now);
+        }
+
         let had_proof = std::mem::replace(
             &mut self.publication.has_proof,
             has_published_proof(boundary),

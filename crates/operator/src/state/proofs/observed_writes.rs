@@ -66,7 +66,7 @@ fn bounded(writer: &ObservedWriter) -> ObservedWriter {
 }
 
 /// Chooses between the recorded counts and this process's. New counts are written at once, and a new date
-/// alone once per `refresh`. The later reading wins, so that replicas do not overwrite each other in turns.
+/// alone once per `refresh`. The later reading wins, because a deposed leader may report an earlier one.
 ///
 /// Dates have whole seconds, and within one the higher count is taken to be the later. A reset lowers the count, so
 /// a reading that is published with its drill wins that tie.

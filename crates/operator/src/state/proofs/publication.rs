@@ -17,7 +17,6 @@ use super::{counter_reading::CounterReading, schedule::ExaminationStart};
 use crate::{
     decide::boundary::{KnownFence, UnreportedResults, is_rolled_back},
     state::schedule::refresh_interval,
-    write::boundary_conflicts::StatusConflict,
 };
 
 #[derive(Default)]
@@ -33,7 +32,6 @@ pub(super) struct ProofPublication {
     pub(super) checked_at: Option<Timestamp>,
     /// Whether the status had a proof when this process last saw it.
     pub(super) has_proof: bool,
-    pub(super) conflict: StatusConflict,
 }
 
 impl ProofPublication {
@@ -74,7 +72,6 @@ impl ProofPublication {
     pub(super) fn reported(&mut self, status: &WriteBoundaryStatus) {
         self.unreported = UnreportedResults::default();
         self.has_proof = status.proof.is_some();
-        self.conflict.recorded(status);
         let recorded = status.guard_counter;
         self.counter
             .take_if(|reading| recorded == Some(reading.value) || !reading.supersedes(recorded));

@@ -282,22 +282,15 @@ impl Proofs {
             .insert(key.clone(), (Instant::now(), fence));
     }
 
-    /// Whether `next` may replace the recorded status, which another replica may have written.
-    pub(crate) fn may_record(
-        &self,
-        boundary: &WriteBoundary,
-        next: &WriteBoundaryStatus,
-        date: Timestamp,
-    ) -> bool {
-        self.apply(&key_of(boundary), |state, now| {
-            state.may_record(boundary, next, now, date)
-        })
-        .unwrap_or(true)
+    /// Whether `next` may replace the recorded status, which another leader may have written.
+    pub(crate) fn may_record(&self, key: &ObjectKey, next: &WriteBoundaryStatus) -> bool {
+        self.apply(key, |state, _| state.may_record(next))
+            .unwrap_or(true)
     }
 
     /// Marks all results as reported and `status` as recorded.
     pub(crate) fn mark_reported(&self, key: &ObjectKey, status: &WriteBoundaryStatus) {
-        self.apply(key, |state, _| state.publication.reported(status));
+        self.apply(key, |state, _| state.reported(status));
     }
 
     /// Discards this process's evidence in favour of the boundaries' statuses, after a change of leadership.
@@ -505,7 +498,6 @@ mod tests {
         Backend, ExamineRequest, Handover, MovedBy, Observation, QueuedExamination, StoreError,
     };
     use futures::future::BoxFuture;
-    use k8s_openapi::jiff::SignedDuration;
     use serde_json::json;
 
     use super::*;
@@ -708,53 +700,31 @@ mod tests {
         );
     }
 
-    /// A proof attempt that predates another replica's status is no evidence against it.
+    /// A proof attempt that predates another leader's status is no evidence against it.
     #[tokio::test]
-    async fn status_from_another_replica_is_kept_until_the_next_examination() {
-        let status = |verdict: &str, reason: &str| -> WriteBoundaryStatus {
+    async fn finding_of_another_leader_is_kept_until_the_next_examination() {
+        let boundary = |verdict: &str, reason: &str| -> WriteBoundary {
             serde_json::from_value(
-                json!({"observedGeneration": 1, "verdict": verdict, "reason": reason}),
+                json!({"metadata": {"name": "db", "namespace": "n", "uid": "u", "generation": 1},
+                "spec": {"lockRef": {"name": "a"}, "type": "Postgres"},
+                "status": {"observedGeneration": 1, "verdict": verdict, "reason": reason}}),
             )
             .unwrap()
         };
-        let now = Timestamp::now();
-        // Adds a proof that is `age` seconds old.
-        let dated = |status: &WriteBoundaryStatus, age: i64| -> WriteBoundaryStatus {
-            let proof = json!({"provenAt": (now - SignedDuration::from_secs(age)).to_string(), "server": "", "guard": ""});
-            WriteBoundaryStatus {
-                proof: serde_json::from_value(proof).unwrap(),
-                ..status.clone()
-            }
-        };
-        let proven = status("Proven", "AllProbesPassed");
-        let proofs = Proofs::default();
-        let db = Memory::default();
-        let boundary = |recorded: &WriteBoundaryStatus| -> WriteBoundary {
-            serde_json::from_value(
-                json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
-                "metadata": {"name": "db", "namespace": "n", "uid": "u", "generation": 1},
-                "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}, "status": recorded}),
-            )
-            .unwrap()
-        };
-        let key = key_of(&boundary(&proven));
+        let proven = boundary("Proven", "AllProbesPassed");
+        let (key, good) = (key_of(&proven), proven.status.clone().unwrap());
+        let (proofs, db) = (Proofs::default(), Memory::default());
         let timeout = Duration::from_mins(1);
-        let examine = async || {
-            proofs.apply(&key, |state, now| state.schedule.due = now);
-            for _ in 0..2 {
-                let work = job(db.clone(), timeout, true);
-                proofs.drive(&boundary(&proven), work, Timestamp::now());
-                proofs
-                    .records
-                    .jobs
-                    .wait_until_idle(std::slice::from_ref(&key), timeout)
-                    .await;
-            }
+        let reconcile = async |recorded: &WriteBoundary| {
+            proofs.drive(recorded, job(db.clone(), timeout, true), Timestamp::now());
+            proofs
+                .records
+                .jobs
+                .wait_until_idle(std::slice::from_ref(&key), timeout)
+                .await;
         };
-        examine().await;
-        let may = |recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus| {
-            proofs.may_record(&boundary(recorded), next, now)
-        };
+
+        // The first finding is in the status when this process starts.
         for found in [
             "BypassFound",
             "LimitNotAccepted",
@@ -763,52 +733,13 @@ mod tests {
             "NotActivated",
             "ProofPending",
         ] {
-            let theirs = status("Unproven", found);
-            assert!(!may(&theirs, &proven), "{found}");
-            examine().await;
-            assert!(may(&theirs, &proven), "{found}");
-            proofs.mark_reported(&key, &proven);
+            let theirs = boundary("Unproven", found);
+            reconcile(&theirs).await;
+            assert!(!proofs.may_record(&key, &good), "{found}");
+
+            reconcile(&theirs).await;
+            assert!(proofs.may_record(&key, &good), "{found}");
+            proofs.mark_reported(&key, &good);
         }
-        // A replica may always replace its own status.
-        assert!(may(&proven, &status("Unproven", "NotActivated")));
-        // A fault is reported immediately, unless the boundary was proven after it was found.
-        let theirs = status("RiskAccepted", "RiskAccepted");
-        let fault = status("Violated", "ProbeFailed");
-        assert!(!may(&theirs, &status("Unproven", "NotActivated")));
-        proofs.apply(&key, |state, _| {
-            state.evidence.last.as_mut().unwrap().started -= Duration::from_secs(10);
-        });
-        assert!(may(&theirs, &fault) && may(&dated(&theirs, 60), &fault));
-        assert!(!may(&dated(&theirs, 0), &fault));
-        examine().await;
-        assert!(may(&dated(&theirs, 0), &fault));
-        // A different proof timestamp is deferred. A higher fence is not.
-        proofs.mark_reported(&key, &fault);
-        let later = dated(&proven, 0);
-        assert!(!may(&later, &proven));
-        let moved = WriteBoundaryStatus {
-            fence: serde_json::from_value(json!({"epoch": 7, "holder": "x"})).unwrap(),
-            ..later.clone()
-        };
-        assert!(may(&later, &moved) && !may(&moved, &later));
-        // Only one of two replicas insists if the other read the fence during its activation.
-        let moving = WriteBoundaryStatus {
-            fence: serde_json::from_value(json!({"epoch": 7, "holder": ""})).unwrap(),
-            ..later.clone()
-        };
-        assert!(may(&moving, &moved) && !may(&moved, &moving));
-        // After the higher fence is recorded, a replica that reports the old one has tested a restored
-        // database.
-        proofs.mark_reported(&key, &moved);
-        assert!(!may(&later, &moved));
-        examine().await;
-        assert!(may(&later, &moved));
-        // Replicas do not alternate between two faults, but a fault does replace `Proven`.
-        let other = status("Unproven", "Inconclusive");
-        assert!(may(&other, &fault));
-        proofs.mark_reported(&key, &fault);
-        assert!(!may(&other, &fault) && may(&proven, &fault));
-        examine().await;
-        assert!(may(&other, &fault));
     }
 }
