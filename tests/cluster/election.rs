@@ -19,7 +19,7 @@ use serde_json::json;
 
 use crate::{postgres::critical_lock, revoke::memory_boundary};
 
-fn settings(lab: &Lab, identity: &str) -> Settings {
+pub fn settings(lab: &Lab, identity: &str) -> Settings {
     let second = Duration::from_secs(1);
     Settings {
         scope: Scope::Namespaces(vec![lab.namespace.clone()]),

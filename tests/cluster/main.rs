@@ -27,6 +27,7 @@ mod conformance;
 mod coverage;
 mod crash;
 mod crd;
+mod crd_versions;
 mod database_tools;
 mod declarations;
 mod drill;

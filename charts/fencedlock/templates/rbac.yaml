@@ -38,11 +38,6 @@ metadata:
     {{- include "fencedlock.labels" . | nindent 4 }}
 rules:
   {{- include "fencedlock.rules" . | nindent 2 }}
-  # At start-up the served schema is compared with the expected one.
-  - apiGroups: [apiextensions.k8s.io]
-    resources: [customresourcedefinitions]
-    resourceNames: [fencedlocks.fencedlock.dev, writeboundaries.fencedlock.dev]
-    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

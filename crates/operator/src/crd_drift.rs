@@ -1,123 +1,99 @@
-//! Compares the CustomResourceDefinitions that the API server serves with the ones that this version expects.
-//! Helm does not upgrade CRDs by itself, and an older one silently drops the fields that it does not know.
+//! Compares a served CustomResourceDefinition with the one that this version expects. Pure.
 
-use std::time::Duration;
-
-use fencedlock_core::api::crd;
+use fencedlock_core::api::VERSION;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::{Api, Client, ResourceExt};
 use serde_json::Value;
 
-/// The log target. Users filter logs by it, so it does not follow the module's name.
-const LOG_TARGET: &str = "fencedlock::operator::served";
-
-/// Timeout for reading one CRD, so that the comparison cannot block start-up.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Logs the fields and rules that the installed CRDs lack. A read error is only logged: a namespaced install
-/// has no permission to read CRDs.
-pub(super) async fn compare(client: &Client) {
-    let api = Api::<CustomResourceDefinition>::all(client.clone());
-    for expected in crd::all().into_iter().flatten() {
-        let name = expected.name_any();
-        match tokio::time::timeout(READ_TIMEOUT, api.get(&name)).await {
-            Ok(Ok(served)) => log_missing(&name, &missing(&expected, &served)),
-            Ok(Err(error)) => {
-                tracing::info!(target: LOG_TARGET, crd = name, %error,
-                    "could not compare the installed CustomResourceDefinition with this version's");
-            }
-            Err(_) => {
-                tracing::info!(target: LOG_TARGET, crd = name,
-                    "timed out reading the installed CustomResourceDefinition");
-            }
-        }
-    }
+/// What a served schema lacks, each as a path.
+#[derive(Debug, Default)]
+struct Drift {
+    /// Fields, which the API server silently drops, and values of enums, which it refuses.
+    data: Vec<String>,
+    /// Validation rules. The operator checks those itself, and a later version may relax them.
+    rules: Vec<String>,
 }
 
-/// Logs the result of comparing one CRD.
-fn log_missing(name: &str, missing: &[String]) {
-    if missing.is_empty() {
-        tracing::debug!(target: LOG_TARGET, crd = name,
-                        "the installed CustomResourceDefinition has every field of this version");
-    } else {
-        let examples = missing
-            .iter()
-            .take(5)
-            .map(String::as_str)
-            .collect::<Vec<_>>()
-            .join(", ");
-        tracing::warn!(
-            target: LOG_TARGET,
-            crd = name,
-            missing = missing.len(),
-            "the installed CustomResourceDefinition is older than this operator, and drops \
-             fields: {examples}. Apply the output of `fencedlock crds`"
-        );
-    }
-}
-
-/// Returns the paths of the fields and rules that the served CRD lacks.
+/// Returns the paths of the fields, values and rules that the served CRD lacks.
 pub fn missing(
     expected: &CustomResourceDefinition,
     served: &CustomResourceDefinition,
 ) -> Vec<String> {
-    let version = expected
-        .spec
-        .versions
-        .first()
-        .map(|v| v.name.clone())
-        .unwrap_or_default();
+    let Some(served) = schema(served) else {
+        return vec![format!("version {VERSION}")];
+    };
 
-    match (schema(expected, &version), schema(served, &version)) {
-        (Some(expected), Some(served)) => {
-            let mut paths = Vec::new();
-            walk("", &expected, &served, &mut paths);
-            paths
-        }
-        (Some(_), None) => vec![format!("version {version}")],
-        (None, _) => Vec::new(),
-    }
+    let Drift { data, rules } = drift(expected, &served);
+    [data, rules].concat()
 }
 
-/// The schema of a version, if the CRD serves it.
-fn schema(crd: &CustomResourceDefinition, version: &str) -> Option<Value> {
+/// Returns the paths of the fields and values that cannot be stored under the served schema.
+pub(crate) fn unstorable(expected: &CustomResourceDefinition, served: &Value) -> Vec<String> {
+    drift(expected, served).data
+}
+
+fn drift(expected: &CustomResourceDefinition, served: &Value) -> Drift {
+    let mut drift = Drift::default();
+    walk(
+        "",
+        &schema(expected).unwrap_or_default(),
+        served,
+        &mut drift,
+    );
+    drift
+}
+
+/// The schema of this API version, if the CRD serves it.
+fn schema(crd: &CustomResourceDefinition) -> Option<Value> {
     let version = crd
         .spec
         .versions
         .iter()
-        .find(|v| v.name == version && v.served)?;
+        .find(|v| v.name == VERSION && v.served)?;
     serde_json::to_value(version.schema.as_ref()?.open_api_v3_schema.as_ref()?).ok()
 }
 
-/// Adds the paths below `path` that `expected` has and `served` lacks.
-fn walk(path: &str, expected: &Value, served: &Value, missing: &mut Vec<String>) {
-    for (name, property) in expected
-        .get("properties")
-        .and_then(Value::as_object)
-        .into_iter()
-        .flatten()
-    {
+/// Adds what `expected` has below `path`, and `served` lacks.
+fn walk(path: &str, expected: &Value, served: &Value, drift: &mut Drift) {
+    let keeps_unknown_fields = served["x-kubernetes-preserve-unknown-fields"] == true;
+    for (name, property) in expected["properties"].as_object().into_iter().flatten() {
         let path = format!("{path}.{name}");
-        match served.pointer(&format!("/properties/{name}")) {
-            Some(served) => walk(&path, property, served, missing),
-            None => missing.push(path),
+        match served["properties"].get(name) {
+            // The API server has its own schema for that.
+            _ if path == ".metadata" => {}
+            Some(served) => walk(&path, property, served, drift),
+            None if keeps_unknown_fields => {}
+            None => drift.data.push(path),
         }
     }
 
-    if let (Some(expected), Some(served)) = (expected.get("items"), served.get("items")) {
-        walk(&format!("{path}[]"), expected, served, missing);
+    for members in ["items", "additionalProperties"] {
+        if let Some((expected, served)) = expected.get(members).zip(served.get(members)) {
+            walk(&format!("{path}[]"), expected, served, drift);
+        }
+    }
+
+    if served.get("enum").is_some() {
+        let values = absent_entries(expected, served, "enum");
+        let values = values.iter().filter_map(Value::as_str);
+        drift
+            .data
+            .extend(values.map(|value| format!("{path}: {value}")));
     }
 
     for list in ["required", "x-kubernetes-validations"] {
-        let served = list_entries(served, list);
-        let absent = list_entries(expected, list)
-            .iter()
-            .filter(|entry| !served.contains(entry))
-            .count();
+        let absent = absent_entries(expected, served, list).len();
         if absent > 0 {
-            missing.push(format!("{path} ({absent} of {list})"));
+            drift.rules.push(format!("{path} ({absent} of {list})"));
         }
     }
+}
+
+/// The entries of a list that only `expected` has.
+fn absent_entries(expected: &Value, served: &Value, list: &str) -> Vec<Value> {
+    let served = list_entries(served, list);
+    let mut entries = list_entries(expected, list);
+    entries.retain(|entry| !served.contains(entry));
+    entries
 }
 
 /// The entries of a list in a schema. A validation is represented by its rule, so its message may differ.
@@ -132,7 +108,70 @@ fn list_entries(schema: &Value, list: &str) -> Vec<Value> {
 
 #[cfg(test)]
 mod tests {
+    use fencedlock_core::api::crd;
+    use serde_json::json;
+
     use super::*;
+
+    #[test]
+    fn only_a_lost_field_or_value_cannot_be_stored() {
+        type Change = fn(&mut Value);
+        let cases: [(&str, Change, &[&str]); 6] = [
+            (
+                "a further field",
+                |spec| spec["properties"]["later"] = json!({"type": "string"}),
+                &[],
+            ),
+            (
+                "a further value",
+                |spec| {
+                    spec["properties"]["class"]["enum"] =
+                        json!(["CorrectnessCritical", "EfficiencyOnly", "Later"])
+                },
+                &[],
+            ),
+            (
+                "relaxed rules",
+                |spec| {
+                    (spec["required"], spec["x-kubernetes-validations"]) = (json!([]), json!([]))
+                },
+                &[],
+            ),
+            (
+                "no schema",
+                |spec| *spec = json!({"x-kubernetes-preserve-unknown-fields": true}),
+                &[],
+            ),
+            (
+                "a lost field",
+                |spec| {
+                    drop(
+                        spec["properties"]
+                            .as_object_mut()
+                            .unwrap()
+                            .remove("purpose"),
+                    )
+                },
+                &[".spec.purpose"],
+            ),
+            (
+                "a lost value",
+                |spec| spec["properties"]["class"]["enum"] = json!(["CorrectnessCritical"]),
+                &[".spec.class: EfficiencyOnly"],
+            ),
+        ];
+        let mut crds = crd::all().unwrap().into_iter();
+        let lock = crds
+            .find(|crd| crd.spec.names.kind == "FencedLock")
+            .unwrap();
+
+        for (case, change, expected) in cases {
+            let mut served = schema(&lock).unwrap();
+            change(&mut served["properties"]["spec"]);
+
+            assert_eq!(unstorable(&lock, &served), expected, "{case}");
+        }
+    }
 
     #[test]
     fn missing_fields_of_an_older_schema_are_detected() {

@@ -15,12 +15,14 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    collector::CacheCollector, lock_problems::ProblemCollector, metrics::Metrics, shards::Shards,
+    collector::CacheCollector, lock_problems::ProblemCollector, metrics::Metrics,
+    served_crds::CrdState, shards::Shards,
 };
 
 #[derive(Clone, Debug)]
 struct EndpointState {
     shards: Arc<Shards>,
+    crds: watch::Receiver<CrdState>,
     registry: Arc<Registry>,
 }
 
@@ -53,28 +55,30 @@ pub(super) async fn serve(
     shards: Arc<Shards>,
     metrics: Arc<Metrics>,
     is_leader: watch::Receiver<bool>,
+    crds: watch::Receiver<CrdState>,
     stop: CancellationToken,
 ) -> std::io::Result<()> {
     let registry = registry(&shards, metrics, is_leader);
-    let app =
-        Router::new()
-            .route(
-                "/livez",
-                get(|State(shared): State<EndpointState>| async move {
-                    health(&shared.shards.stalled_watches())
-                }),
-            )
-            .route(
-                "/readyz",
-                get(|State(shared): State<EndpointState>| async move {
-                    health(&shared.shards.starting())
-                }),
-            )
-            .route("/metrics", get(scrape))
-            .with_state(EndpointState {
-                shards,
-                registry: Arc::new(registry),
-            });
+    let app = Router::new()
+        .route(
+            "/livez",
+            get(|State(shared): State<EndpointState>| async move {
+                health(&shared.shards.stalled_watches())
+            }),
+        )
+        .route(
+            "/readyz",
+            get(|State(shared): State<EndpointState>| async move {
+                let outdated = shared.crds.borrow().problems();
+                health(&[outdated, shared.shards.starting()].concat())
+            }),
+        )
+        .route("/metrics", get(scrape))
+        .with_state(EndpointState {
+            shards,
+            crds,
+            registry: Arc::new(registry),
+        });
 
     listener.set_nonblocking(true)?;
     let listener = tokio::net::TcpListener::from_std(listener)?;

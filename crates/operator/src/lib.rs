@@ -14,6 +14,7 @@ mod endpoints;
 mod error;
 mod facts;
 mod heartbeat;
+mod leadership;
 mod lock_problems;
 pub mod metrics;
 #[cfg(test)]
@@ -25,6 +26,7 @@ mod reconcile;
 mod record_storage;
 mod recorder;
 pub mod run;
+mod served_crds;
 mod settings;
 mod shard;
 mod shards;

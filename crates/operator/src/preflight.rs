@@ -1,5 +1,5 @@
 //! Checks the operator's RBAC permissions and CRDs, for `fencedlock check` and `operator --check`. A
-//! running operator instead reports these problems per lock as it encounters them.
+//! running operator instead reports a missing permission on each lock that needs it.
 
 use fencedlock_client::apiserver;
 use fencedlock_core::{
@@ -17,6 +17,7 @@ use kube::{
 
 use super::{
     error::ApiRequest,
+    served_crds::ServedCrds,
     settings::{Election, Scope},
 };
 
@@ -76,7 +77,7 @@ pub struct Requirements<'a> {
     pub has_guard: bool,
 }
 
-/// Returns one message for each missing CRD, and for each of the operator's permissions that the client lacks.
+/// Returns one message for each missing or outdated CRD, and for each of the operator's permissions that the client lacks.
 ///
 /// # Errors
 /// If a request to the API server fails.
@@ -111,6 +112,9 @@ pub async fn check(
             ));
         }
     }
+
+    let served = ServedCrds::new(client.clone()).read().await?;
+    missing.extend(served.into_iter().flat_map(|state| state.problems()));
 
     let election = election.map(|election| (election.namespace.as_str(), election.name.as_str()));
     let denied = missing_permissions(

@@ -2,13 +2,12 @@
 
 use std::{net::TcpListener, sync::Arc, time::Instant};
 
-use fencedlock_client::lease::{elect, elect::Elector};
 use fencedlock_store::Backends;
 use futures::{
     FutureExt,
     future::{self, BoxFuture},
 };
-use kube::{Api, Client};
+use kube::Client;
 use thiserror::Error;
 use tokio::{
     sync::{Notify, OnceCell, watch as watch_channel},
@@ -17,10 +16,11 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    crd_drift, endpoints, heartbeat,
+    endpoints, heartbeat, leadership,
     metrics::Metrics,
     reconcile::{self, unclassified},
     recorder::Recorder,
+    served_crds::ServedCrds,
     settings::{Scope, Settings},
     shard::{Shard, ShardConfig},
     shards::Shards,
@@ -71,8 +71,7 @@ pub fn prepare(
         Scope::Namespaces(names) => names.iter().cloned().map(Some).collect(),
     };
 
-    // Without an election every replica leads.
-    let is_leader = watch_channel::Sender::new(settings.election.is_none());
+    let is_leader = watch_channel::Sender::new(false);
     let context = ShardContext {
         client,
         settings,
@@ -97,7 +96,7 @@ pub fn prepare(
     (operator.boxed(), recorder.run().boxed())
 }
 
-/// Starts the election, the endpoints, the heartbeat and one shard for each namespace, and waits for their end.
+/// Starts the election, the endpoints, the heartbeat, the check of the CRDs and one shard for each namespace, and waits for their end.
 async fn run_shards(
     context: ShardContext,
     namespaces: Vec<Option<String>>,
@@ -116,17 +115,17 @@ async fn run_shards(
     } = context.clone();
 
     let mut tasks = JoinSet::new();
-    if let Some(election) = &settings.election {
-        let leases = Api::namespaced(client.clone(), &election.namespace);
-        let elector = Elector::new(leases, &election.name, &election.identity, election.timing)
-            .of_the_operator();
-        let is_leader = is_leader.clone();
-        let stop = stop.clone();
-        tasks.spawn(async {
-            elect::run(elector, is_leader, stop).await;
-            Ok(())
-        });
-    }
+    let mut crds = ServedCrds::new(client.clone());
+    tasks.spawn(
+        leadership::run(
+            client.clone(),
+            settings.election.clone(),
+            crds.subscribe(),
+            is_leader.clone(),
+            stop.clone(),
+        )
+        .map(Ok),
+    );
 
     if let Some(listener) = listener {
         let serving = endpoints::serve(
@@ -134,6 +133,7 @@ async fn run_shards(
             Arc::clone(&shards),
             Arc::clone(&metrics),
             is_leader.subscribe(),
+            crds.subscribe(),
             stop.clone(),
         );
         tasks.spawn(async {
@@ -150,7 +150,13 @@ async fn run_shards(
             .map(|_| Ok(())),
     );
 
-    crd_drift::compare(&client).await;
+    stop.run_until_cancelled(crds.refresh()).await;
+    tasks.spawn(
+        stop.clone()
+            .run_until_cancelled_owned(crds.follow())
+            .map(|_| Ok(())),
+    );
+
     let release = reconcile::release::run(
         Arc::clone(&backends),
         Arc::clone(&deletions),
