@@ -77,33 +77,6 @@ fn set_rules(lab: &Lab, namespace: &str, rules: &serde_json::Value) {
     );
 }
 
-/// Users who manage RBAC themselves keep those roles, and a rollback restores them before it stops this operator.
-#[tokio::test]
-async fn the_roles_of_earlier_releases_suffice_for_a_reservation() {
-    let lab = Lab::new().await;
-    let mut rules = revoke_access(&lab, &lab.namespace, "configmaps");
-    let rules = rules.as_array_mut().unwrap();
-    for rule in rules
-        .iter_mut()
-        .filter(|rule| rule["resources"] == json!(["configmaps"]))
-    {
-        rule["verbs"] = json!(["get", "update"]);
-    }
-    rules.push(json!({"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]}));
-    set_rules(&lab, &lab.namespace, &json!(rules));
-    let (client, scope) = (
-        lab.operator_client().await,
-        Scope::Namespaces(vec![lab.namespace.clone()]),
-    );
-    eventually("the check to pass", async || {
-        check(&client, &scope, None).await.unwrap().is_empty()
-    })
-    .await;
-    let _operator = lab.operator().await;
-    lock_in(&lab, &lab.namespace).await;
-    lab.until_active("a", 1, "x").await;
-}
-
 /// Locks report a permission lost at run time, and recover on its return without any change to an object.
 #[tokio::test]
 async fn locks_recover_when_a_permission_is_restored() {

@@ -318,31 +318,3 @@ async fn follow_inputs_of_objects(objects: &ObjectFixture) {
     ];
     follow(lab, "objects", &changes).await;
 }
-
-mod extended {
-    use super::*;
-
-    /// Earlier charts let the operator only list RBAC.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn an_operator_that_may_not_watch_rbac_lists_it_instead() {
-        let fixture = Fixture::new().await;
-        let (plane, role) = (
-            fixture.lab.plane,
-            format!("fencedlock-{}-guard", fixture.lab.namespace),
-        );
-        let mut object: Value =
-            serde_json::from_str(&plane.kubectl(&["get", "clusterrole", &role, "-o", "json"], ""))
-                .unwrap();
-        let mut rules = object["rules"].as_array_mut().unwrap().iter_mut();
-        rules
-            .find(|rule| rule["apiGroups"][0] == "rbac.authorization.k8s.io")
-            .unwrap()["verbs"] = json!(["list"]);
-        plane.kubectl(&["replace", "-f", "-"], &object.to_string());
-        let _operator = enforce(&fixture).await;
-
-        grant(&fixture.lab, ACCOUNT, "create", "serviceaccounts/token");
-        until_reason(&fixture, "LimitNotAccepted").await;
-        revoke(&fixture.lab);
-        until_reason(&fixture, "AllBoundariesProven").await;
-    }
-}

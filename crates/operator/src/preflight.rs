@@ -40,8 +40,11 @@ const PERMISSIONS: [RequiredPermission<'static>; 12] = [
     ("create", "events.k8s.io", "events", "", ""),
 ];
 
+/// The verbs that the operator needs on each ConfigMap that reserves epochs. A server-side apply creates it.
+const RESERVATION_VERBS: [&str; 4] = ["get", "update", "create", "patch"];
+
 /// The main cluster-wide permissions that the operator needs to prove the guard of Kubernetes objects.
-const GUARD_PERMISSIONS: [RequiredPermission<'static>; 6] = [
+const GUARD_PERMISSIONS: [RequiredPermission<'static>; 2] = [
     (
         "get",
         "admissionregistration.k8s.io",
@@ -56,16 +59,14 @@ const GUARD_PERMISSIONS: [RequiredPermission<'static>; 6] = [
         "",
         "fencedlock-guard",
     ),
-    ("list", "rbac.authorization.k8s.io", "roles", "", ""),
-    ("list", "rbac.authorization.k8s.io", "rolebindings", "", ""),
-    ("list", "rbac.authorization.k8s.io", "clusterroles", "", ""),
-    (
-        "list",
-        "rbac.authorization.k8s.io",
-        "clusterrolebindings",
-        "",
-        "",
-    ),
+];
+
+/// The resources that the operator lists and watches in the whole cluster, to find bypasses of that guard.
+const RBAC_RESOURCES: [&str; 4] = [
+    "roles",
+    "rolebindings",
+    "clusterroles",
+    "clusterrolebindings",
 ];
 
 /// The settings that determine which permissions an operator needs.
@@ -169,15 +170,20 @@ pub async fn missing_permissions(
 
     if has_guard {
         needed.extend(GUARD_PERMISSIONS.map(|permission| ("", permission)));
+        for verb in ["list", "watch"] {
+            needed.extend(
+                RBAC_RESOURCES
+                    .map(|resource| ("", (verb, "rbac.authorization.k8s.io", resource, "", ""))),
+            );
+        }
     }
 
     for namespace in namespaces {
-        let verbs = reservation_verbs(client, account, namespace).await?;
         for name in &reservations {
-            needed.extend(verbs.iter().map(|verb| {
+            needed.extend(RESERVATION_VERBS.map(|verb| {
                 (
                     namespace.as_str(),
-                    (*verb, "", "configmaps", "", name.as_str()),
+                    (verb, "", "configmaps", "", name.as_str()),
                 )
             }));
         }
@@ -200,28 +206,6 @@ fn reservation_names() -> Vec<String> {
         .into_iter()
         .chain(reserve::overflow_names())
         .collect()
-}
-
-/// The verbs that the operator needs on each of those ConfigMaps in a namespace.
-async fn reservation_verbs(
-    client: &Client,
-    account: Option<(&str, &str)>,
-    namespace: &str,
-) -> Result<&'static [&'static str], kube::Error> {
-    // The roles of earlier releases allow any creation. The chart's allow an apply of these names.
-    let creates_any = is_allowed(
-        client,
-        account,
-        namespace,
-        &("create", "", "configmaps", "", ""),
-    )
-    .await?;
-
-    Ok(if creates_any {
-        &["get", "update"][..]
-    } else {
-        &["get", "update", "create", "patch"]
-    })
 }
 
 /// Describes those of the permissions that are not granted. Each comes with its namespace.

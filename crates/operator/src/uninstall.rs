@@ -193,7 +193,7 @@ fn withdraw_boundary(withdrawal: &Withdrawal<'_>, boundary: &mut WriteBoundary) 
         status.filter(|status| status.verdict >= Some(BoundaryVerdict::RiskAccepted))
     {
         withdrawal.boundary(status);
-        // Earlier versions do not know the reason, and would trust the proof.
+        // The next operator must not trust it, because the guard may change while none is watching.
         status.proof = None;
         status.problems = uninstalled_problems();
     }

@@ -26,9 +26,6 @@ pub(super) struct InstalledOperator {
     /// The namespaces that it serves, sorted. Empty for all.
     pub(super) namespaces: Vec<String>,
     pub(super) has_ready_pod: bool,
-    /// True if it is ready, and its chart's version sends no heartbeat. An expired heartbeat is then a leftover from
-    /// before a rollback.
-    pub(super) runs_without_heartbeat: bool,
     pub(super) is_scaled_to_zero: bool,
     pub(super) account: String,
     pub(super) missing_permissions: Result<Vec<String>, ReadError>,
@@ -152,7 +149,6 @@ fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckR
     let own = heartbeats
         .iter()
         .find(|own| own.home == *home && own.namespaces == release.namespaces);
-    let own = own.filter(|_| !release.runs_without_heartbeat);
     let (outcome, state) = match own.map(|own| (own, own.expired_at)) {
         Some((own, None)) => return running(own).into(),
         Some((_, Some(at))) => (
@@ -278,7 +274,6 @@ mod tests {
                 home: "home".into(),
                 namespaces: vec![],
                 has_ready_pod: true,
-                runs_without_heartbeat: false,
                 is_scaled_to_zero: false,
                 account: "fencedlock".into(),
                 missing_permissions: Ok(vec![]),

@@ -6,7 +6,7 @@ use fencedlock_core::api::crd;
 use fencedlock_operator::{Scope, crd_drift, preflight, preflight::Requirements};
 use fencedlock_rules::installation::{
     guard::{AdmissionGuard, GuardState},
-    heartbeat::{DEPLOYMENT_SELECTOR, POLICIES_ANNOTATION, runs_without_heartbeat},
+    heartbeat::{DEPLOYMENT_SELECTOR, POLICIES_ANNOTATION},
 };
 use k8s_openapi::{
     api::apps::v1::Deployment,
@@ -172,7 +172,6 @@ async fn release(
             .as_ref()
             .and_then(|status| status.ready_replicas)
             > Some(0),
-        runs_without_heartbeat: runs_without_heartbeat(deployment),
         is_scaled_to_zero: deployment.spec.as_ref().and_then(|spec| spec.replicas) == Some(0),
         account: account.to_owned(),
         missing_permissions: missing_permissions.map_err(ReadError::from),

@@ -185,16 +185,18 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
     operator.stop().await;
     until_printed(&lab, &team, "status a -n shop", "OperatorStopped").await;
 
-    // A rollback to a chart without a heartbeat leaves the expired one behind.
-    let kubectl = |args: &[&str]| lab.plane.kubectl(&[args, &["-n", "shop"]].concat(), "");
+    // A ready pod is no heartbeat.
     let ready = r#"-p={"status": {"replicas": 1, "readyReplicas": 1}}"#;
-    kubectl(&[
+    let patch = [
         "patch",
         "deployment/fencedlock",
+        "-n",
+        "shop",
         "--subresource=status",
         "--type=merge",
         ready,
-    ]);
+    ];
+    lab.plane.kubectl(&patch, "");
     until_printed(
         &lab,
         &lab.plane.kubeconfig,
@@ -202,17 +204,4 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
         "OperatorStopped",
     )
     .await;
-    kubectl(&[
-        "annotate",
-        "deployment/fencedlock",
-        "fencedlock.dev/admission-policies-",
-    ]);
-    for command in ["status a -n shop", "check"] {
-        let output =
-            until_printed(&lab, &lab.plane.kubeconfig, command, "sends no heartbeat").await;
-        assert!(
-            !output.contains("OperatorStopped") && !output.contains("is not running"),
-            "{output}"
-        );
-    }
 }

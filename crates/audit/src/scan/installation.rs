@@ -12,7 +12,6 @@ use fencedlock_rules::installation::{
 use futures::{StreamExt, stream};
 use k8s_openapi::api::{
     admissionregistration::v1::{ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding},
-    apps::v1::Deployment,
     authorization::v1::{SelfSubjectRulesReview, SelfSubjectRulesReviewSpec},
     coordination::v1::Lease,
     rbac::v1::{Role, RoleBinding},
@@ -39,30 +38,11 @@ pub async fn read(client: &Client, guards: BTreeSet<AdmissionGuard>) -> Installa
 
 async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> {
     let leases = listed("leases", readable_leases(client)).await?;
-    let mut operators: Vec<_> = leases
+    let operators = leases
         .iter()
-        .map(|dated| OperatorLease::new(&dated.lease, dated.expired_at()))
-        .collect();
+        .map(|dated| OperatorLease::new(&dated.lease, dated.expired_at()));
 
-    let expired = leases.iter().filter(|dated| dated.expired_at().is_some());
-    for home in expired
-        .filter_map(|dated| dated.lease.namespace())
-        .collect::<BTreeSet<_>>()
-    {
-        let api = Api::<Deployment>::namespaced(client.clone(), &home);
-        let params = ListParams::default().labels(heartbeat::DEPLOYMENT_SELECTOR);
-
-        // A team may not list them, but a chart without a heartbeat does not let it read that either.
-        let Ok(deployments) = listed("deployments", api.list(&params)).await else {
-            continue;
-        };
-        for dated in leases.iter().filter(|dated| dated.expired_at().is_some()) {
-            let earlier = heartbeat::rolled_back(&dated.lease, &deployments.items);
-            operators.extend(earlier.map(OperatorLease::of_deployment));
-        }
-    }
-
-    Ok(operators)
+    Ok(operators.collect())
 }
 
 /// Lists the Leases of all operators, or else the heartbeats that the caller may list by name.

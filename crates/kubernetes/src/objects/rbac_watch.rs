@@ -38,7 +38,7 @@ use super::bypass::{
 
 /// The minimum interval between two listings, so that a burst of changes costs one.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval between lists of a kind that the operator may not watch.
+/// The delay after a listing that failed.
 const RELIST_INTERVAL: Duration = Duration::from_secs(15);
 
 /// A check whose result depends on RBAC.
@@ -179,32 +179,22 @@ async fn watch_kind<K>(client: &Client, changed: &Notify, is_relevant: impl Fn(&
 where
     K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    loop {
-        let config = watcher::Config::default()
-            .timeout(WATCH_SECONDS)
-            .page_size(PAGE_SIZE);
-        let mut events = apiserver::watch(client.clone(), Api::<K>::all, config);
+    let config = watcher::Config::default()
+        .timeout(WATCH_SECONDS)
+        .page_size(PAGE_SIZE);
+    let mut events = apiserver::watch(client.clone(), Api::<K>::all, config);
 
-        while let Some(event) = events.next().await {
-            match event {
-                Ok(Event::InitDone) => changed.notify_one(),
-                Ok(Event::Apply(object) | Event::Delete(object)) if is_relevant(&object) => {
-                    changed.notify_one();
-                }
-                Ok(_) => {}
-                // Earlier charts permit only lists, with which each new watcher begins.
-                Err(WatchFailure { error, .. })
-                    if apiserver::watch_error_status(&error)
-                        .is_some_and(|(code, _)| code == 403) =>
-                {
-                    break;
-                }
-                Err(WatchFailure { error, .. }) => {
-                    tracing::warn!(resource = &*K::plural(&()), %error, "a watch failed; retrying");
-                }
+    while let Some(event) = events.next().await {
+        match event {
+            Ok(Event::InitDone) => changed.notify_one(),
+            Ok(Event::Apply(object) | Event::Delete(object)) if is_relevant(&object) => {
+                changed.notify_one();
+            }
+            Ok(_) => {}
+            Err(WatchFailure { error, .. }) => {
+                tracing::warn!(resource = &*K::plural(&()), %error, "a watch failed; retrying");
             }
         }
-        sleep(RELIST_INTERVAL).await;
     }
 }
 

@@ -8,7 +8,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_client::apiserver;
 use fencedlock_core::epoch::{
     mint::{RESERVATIONS, Reservation, ReservationError},
     reserve,
@@ -393,26 +392,15 @@ fn conflict(namespace: &str) -> Error {
 
 /// Creates a ConfigMap, and fails with a conflict if it exists. RBAC can limit a creation to a name only if it
 /// is a server-side apply.
-async fn create(api: &Api<ConfigMap>, map: ConfigMap) -> kube::Result<()> {
+async fn create(api: &Api<ConfigMap>, mut map: ConfigMap) -> kube::Result<()> {
     // The API server ignores this precondition when it creates. No stored object meets it, because etcd's
     // first revision is empty, so the request never overwrites a reservation.
-    let mut if_absent = map.clone();
-    if_absent.metadata.resource_version = Some("1".to_owned());
+    map.metadata.resource_version = Some("1".to_owned());
 
-    match api
-        .patch(
-            &map.name_any(),
-            &PatchParams::apply("fencedlock"),
-            &Patch::Apply(if_absent),
-        )
+    let params = PatchParams::apply("fencedlock");
+    api.patch(&map.name_any(), &params, &Patch::Apply(&map))
         .await
-    {
-        // The roles of earlier releases allow `create` for any name, and no `patch`.
-        Err(kube::Error::Api(status)) if apiserver::is_missing_permission(&status) => {
-            api.create(&PostParams::default(), &map).await.map(drop)
-        }
-        result => result.map(drop),
-    }
+        .map(drop)
 }
 
 /// Creates a ConfigMap, or updates it by compare-and-swap.
@@ -434,7 +422,7 @@ async fn write(
             Ok(()) => Ok(written),
             // Another replica or another lock's reconcile made it first.
             Err(kube::Error::Api(status)) if status.code == 409 => Err(conflict(namespace)),
-            Err(error) => Err(api_request("create", namespace, name).classify(&error)),
+            Err(error) => Err(api_request("create and patch", namespace, name).classify(&error)),
         };
     }
 

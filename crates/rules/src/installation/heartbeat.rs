@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{api::OPERATOR_ELECTION_LABEL, util::digest::sha256};
 use k8s_openapi::{
-    api::{apps::v1::Deployment, coordination::v1::Lease},
+    api::coordination::v1::Lease,
     apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta},
     jiff::Timestamp,
 };
@@ -12,8 +12,8 @@ use kube::ResourceExt;
 
 /// The start of every heartbeat's name.
 pub const NAME_PREFIX: &str = "fencedlock-heartbeat";
-/// Charts have this annotation on their Deployment since the operator sends a heartbeat. It lists their
-/// admission policies and bindings, as `Kind/name` with commas between.
+/// The annotation of the chart's Deployment that lists its admission policies and bindings, as
+/// `Kind/name` with commas between.
 pub const POLICIES_ANNOTATION: &str = "fencedlock.dev/admission-policies";
 /// The labels of the chart's Deployment.
 pub const DEPLOYMENT_SELECTOR: &str = "app.kubernetes.io/name=fencedlock";
@@ -60,55 +60,6 @@ pub fn status_written_at(entries: &[ManagedFieldsEntry]) -> Option<Timestamp> {
         .max()
 }
 
-/// Whether a Deployment runs an operator whose chart has no heartbeat, as after a rollback. An expired heartbeat
-/// is then its successor's, and shows no outage.
-pub fn runs_without_heartbeat(deployment: &Deployment) -> bool {
-    deployment
-        .status
-        .as_ref()
-        .and_then(|status| status.ready_replicas)
-        > Some(0)
-        && !deployment.annotations().contains_key(POLICIES_ANNOTATION)
-}
-
-/// The Deployment of a heartbeat's own release, if it [`runs_without_heartbeat`]. A release is recognised by its
-/// namespace and those that it serves. If several match, none of them may be one that sends a heartbeat.
-pub fn rolled_back<'a>(heartbeat: &Lease, deployments: &'a [Deployment]) -> Option<&'a Deployment> {
-    let is_own = |deployment: &&Deployment| {
-        deployment.metadata.namespace == heartbeat.metadata.namespace
-            && metadata(&served_namespaces(deployment)).name == heartbeat.metadata.name
-    };
-    let own: Vec<_> = deployments.iter().filter(is_own).collect();
-    if own
-        .iter()
-        .any(|deployment| deployment.annotations().contains_key(POLICIES_ANNOTATION))
-    {
-        return None;
-    }
-
-    own.into_iter()
-        .find(|deployment| runs_without_heartbeat(deployment))
-}
-
-fn served_namespaces(deployment: &Deployment) -> Vec<String> {
-    let pods = deployment
-        .spec
-        .iter()
-        .filter_map(|spec| spec.template.spec.as_ref());
-    let containers = pods.flat_map(|pod| &pod.containers);
-    let mut variables = containers.flat_map(|container| container.env.iter().flatten());
-    let variable = variables.find(|variable| variable.name == "FENCEDLOCK_NAMESPACES");
-
-    let list = variable
-        .and_then(|variable| variable.value.as_deref())
-        .unwrap_or_default();
-    list.split(',')
-        .map(str::trim)
-        .filter(|name| !name.is_empty())
-        .map(str::to_owned)
-        .collect()
-}
-
 /// An operator's heartbeat, or the Lease of its leader election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperatorLease {
@@ -131,16 +82,6 @@ impl OperatorLease {
                 .unwrap_or_default(),
             served: lease.annotations().get(NAMESPACES_ANNOTATION).cloned(),
             expired_at,
-        }
-    }
-
-    /// Stands for an operator that [`runs_without_heartbeat`]. Like an election, it names no namespaces.
-    pub fn of_deployment(deployment: &Deployment) -> Self {
-        Self {
-            namespace: deployment.namespace().unwrap_or_default(),
-            holder: format!("deployment/{}", deployment.name_any()),
-            served: None,
-            expired_at: None,
         }
     }
 
@@ -201,7 +142,7 @@ pub(super) fn liveness<'a>(
         .filter_map(|lease| Some((lease.expired_at?, &lease.namespace)))
         .max()
     {
-        // A later status is the work of an operator without a heartbeat, as after a rollback.
+        // A later status is the work of an operator that may not renew its heartbeat.
         Some((since, home)) if written_at <= Some(since) => Liveness::Stopped { home, since },
         _ => Liveness::NoHeartbeat,
     }
@@ -209,8 +150,6 @@ pub(super) fn liveness<'a>(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn at(second: i64) -> Timestamp {
@@ -270,13 +209,13 @@ mod tests {
             ),
             ("no Lease", vec![], 0, Liveness::NoHeartbeat),
             (
-                "rollback",
+                "a later status",
                 vec![expired.clone()],
                 101,
                 Liveness::NoHeartbeat,
             ),
             (
-                "rollback with an election",
+                "an election without a heartbeat",
                 vec![expired, lease("old", None, None)],
                 90,
                 Liveness::LeadsWithoutHeartbeat { home: "home" },
@@ -284,39 +223,6 @@ mod tests {
         ] {
             assert_eq!(
                 liveness(&leases, "shop", Some(at(written_at))),
-                expected,
-                "{case}"
-            );
-        }
-    }
-
-    #[test]
-    fn only_the_rollback_of_its_own_release_explains_an_expired_heartbeat() {
-        let deployment = |served: &str, annotation: &str| -> Deployment {
-            let container =
-                json!({"name": "c", "env": [{"name": "FENCEDLOCK_NAMESPACES", "value": served}]});
-            let deployment = json!({"metadata": {"annotations": {annotation: ""}}, "status": {"readyReplicas": 1},
-                "spec": {"selector": {}, "template": {"spec": {"containers": [container]}}}});
-            serde_json::from_value(deployment).unwrap()
-        };
-        let heartbeat = Lease {
-            metadata: metadata(&["a".to_owned(), "b".to_owned()]),
-            spec: None,
-        };
-        for (case, deployments, expected) in [
-            ("own release", vec![deployment("b,a", "old")], true),
-            ("other namespaces", vec![deployment("c", "old")], false),
-            (
-                "second release",
-                vec![
-                    deployment("a,b", "old"),
-                    deployment("a,b", POLICIES_ANNOTATION),
-                ],
-                false,
-            ),
-        ] {
-            assert_eq!(
-                rolled_back(&heartbeat, &deployments).is_some(),
                 expected,
                 "{case}"
             );
