@@ -8,6 +8,8 @@ use fencedlock_core::api::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
+use super::migrations::uids_match;
+
 /// Whether the boundary may publish `next`. A newly proven contract must wait until the lock's status lists
 /// the boundary.
 pub(crate) fn may_report(
@@ -65,9 +67,4 @@ pub(super) fn restore_missing(before: &[BoundaryStatus], next: &mut Vec<Boundary
 /// grant.
 pub(super) fn has_room(enrolled: &[BoundaryStatus]) -> bool {
     enrolled.len() < MAX_BOUNDARIES
-}
-
-/// Compares uids. Entries written by older operator versions have none and match any uid.
-fn uids_match(enrolled: Option<&str>, uid: Option<&str>) -> bool {
-    enrolled.is_none() || enrolled == uid
 }

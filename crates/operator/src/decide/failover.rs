@@ -7,7 +7,7 @@
 use fencedlock_core::{
     api::{
         FORGET_STANDBY_ANNOTATION, FencedLock, Fix, KeyFences, LimitName, ReplicationStatus,
-        RequiredRecovery, Standby, StandbyState, WriteBoundary, conditions::reason,
+        RequiredRecovery, StandbyState, WriteBoundary, conditions::reason,
     },
     epoch::{
         Epoch, EpochFloor,
@@ -31,7 +31,7 @@ use kube::ResourceExt;
 use super::{
     boundary::fence_epoch,
     events::EventDraft,
-    standbys::{self, UNNAMED, name_for_status},
+    standbys::{self, name_for_status},
 };
 
 /// The reason of the Event that reports a recovery.
@@ -107,38 +107,6 @@ pub(crate) enum Recoverer {
     User(&'static str),
 }
 
-/// What is known about a boundary whose status has no `replication`: an earlier operator wrote it, or an older CRD
-/// pruned the field. The verdict may still show evidence.
-pub(crate) fn inherit(boundary: &WriteBoundary) -> ReplicationStatus {
-    let mut known = ReplicationStatus {
-        forget_request: forget_request(boundary),
-        ..ReplicationStatus::default()
-    };
-    let Some(status) = &boundary.status else {
-        return known;
-    };
-
-    if status
-        .limits
-        .iter()
-        .any(|limit| limit.name == LimitName::FailoverMayForget)
-    {
-        known
-            .standbys
-            .push(Standby::new(UNNAMED.to_owned(), StandbyState::AtRisk));
-    }
-
-    if status.reason.as_deref() == Some(reason::RECOVERY_REQUIRED) {
-        require_recovery(
-            &mut known,
-            "the store may have lost commits".to_owned(),
-            &LockFacts::default(),
-        );
-    }
-
-    known
-}
-
 /// Adds a reading.
 pub(crate) fn observe(
     known: &mut ReplicationStatus,
@@ -189,7 +157,7 @@ pub(crate) fn fence_rolled_back(known: &mut ReplicationStatus, lock: &LockFacts)
     }
 }
 
-fn require_recovery(known: &mut ReplicationStatus, cause: String, lock: &LockFacts) {
+pub(super) fn require_recovery(known: &mut ReplicationStatus, cause: String, lock: &LockFacts) {
     // An earlier recovery may have been applied, and the epochs above its floor may have been lost too.
     let earlier = known
         .recovery

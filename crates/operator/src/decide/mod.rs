@@ -11,6 +11,7 @@ pub mod events;
 pub(crate) mod failover;
 pub(crate) mod installation;
 mod lock;
+pub(crate) mod migrations;
 mod observed;
 pub(crate) mod observing;
 pub(crate) mod orphans;

@@ -130,7 +130,7 @@ pub(super) fn expire(
     standbys.retain_mut(|standby| {
         let is_missing = standby.state == StandbyState::Missing;
         if is_missing {
-            // An earlier version, or an older CRD, records no time.
+            // A stored status may lack the time.
             standby.forget_at.get_or_insert_with(|| after(now, MEMORY));
         }
 

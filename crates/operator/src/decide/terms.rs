@@ -3,12 +3,15 @@
 
 use fencedlock_core::{
     api::{FencedLockStatus, OwnerGrant, OwnerTerm},
-    epoch::{Epoch, recorded::GrantState},
+    epoch::Epoch,
 };
 use fencedlock_rules::conditions::{ExternalOwnership, holder_column};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::observed::{BoundaryEntry, BoundaryEntryState};
+use super::{
+    migrations::term_from_grant,
+    observed::{BoundaryEntry, BoundaryEntryState},
+};
 
 /// The number of terms to keep, which is the schema's limit for the field.
 const MAX_TERMS: usize = 10;
@@ -61,19 +64,6 @@ pub(super) fn next(
 
 fn is_later(term: &OwnerTerm, terms: &[OwnerTerm]) -> bool {
     terms.first().is_none_or(|latest| latest.epoch < term.epoch)
-}
-
-/// Reconstructs a term from the grant, since the status may predate the `terms` field.
-fn term_from_grant(status: &FencedLockStatus) -> Option<OwnerTerm> {
-    let grant = status.grant.as_ref()?;
-    Some(OwnerTerm {
-        epoch: grant.epoch,
-        owner: Some(holder_column(grant.holder.as_str())),
-        began: grant.since.clone(),
-        active: (grant.state == GrantState::Active).then(|| grant.since.clone()),
-        ended: None,
-        refused: None,
-    })
 }
 
 /// The status's current term, with `now` as its start time. Returns `None` if the lock is vacant.

@@ -19,6 +19,7 @@ use crate::{
     decide::{
         events::EventDraft,
         failover::{self, LockFacts, Progress, Recoverer},
+        migrations,
     },
     objects::key::{ObjectKey, key_of},
 };
@@ -61,7 +62,7 @@ impl Memory {
             .map(|memory| memory.known)
             .filter(failover::has_evidence);
         let known = evidence.map_or_else(
-            || failover::inherit(boundary),
+            || migrations::replication_from_verdict(boundary),
             |known| ReplicationStatus {
                 forget_request: failover::forget_request(boundary),
                 ..known

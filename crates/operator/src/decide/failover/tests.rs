@@ -8,6 +8,7 @@ use k8s_openapi::jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::decide::migrations::replication_from_verdict;
 
 pub(crate) fn boundary(request: Option<&str>, status: &Value) -> WriteBoundary {
     let annotations = request.map(|request| json!({FORGET_STANDBY_ANNOTATION: request}));
@@ -317,13 +318,16 @@ fn a_status_without_the_record_keeps_its_evidence() {
         (&json!({"verdict": "Proven"}), "p sync", ""),
     ] {
         assert_eq!(
-            summary(&run(inherit(&boundary(None, status)), history)),
+            summary(&run(
+                replication_from_verdict(&boundary(None, status)),
+                history
+            )),
             expected,
             "{status} {history}"
         );
     }
     let earlier_request = boundary(Some("yesterday"), &limit);
-    let mut known = inherit(&earlier_request);
+    let mut known = replication_from_verdict(&earlier_request);
     observe(&mut known, &reading("p sync"), &LOCK, Timestamp::UNIX_EPOCH);
     settle(
         &mut known,
