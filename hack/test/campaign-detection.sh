@@ -1,27 +1,17 @@
 #!/usr/bin/env bash
-# Checks that fault injection finds the known faults of earlier releases, and none in this code.
+# Checks that fault injection finds injected defects, and nothing without them. Every run gets the arguments, such as --binary FILE.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-mysql=(hack/test/campaign.sh --locks 'f,i' --faults 'steal,steal,steal,forget-mysql' --steps 7)
-controller=(hack/test/campaign.sh --locks d --faults 'foreign-holder,restart-unseen' --steps 2)
-standby=(hack/test/campaign.sh --locks i --faults promote-lost-replica --steps 1)
-cascade=(hack/test/campaign.sh --locks 'a,e' --faults promote-cascade --steps 1)
-network=(hack/test/campaign.sh --locks d --faults 'lose-network,delete-cut-off' --steps 2)
+campaign=(hack/test/campaign.sh "$@")
+detects() { hack/test/detects.sh "$1" "$2" "${campaign[@]}" "${@:3}"; }
 
-older=$(hack/setup/older-release.sh 5c6c9cb)
-"${mysql[@]}" --release "$older" --expect f:update-lost i:update-lost i:false-green i:epoch-repeated
-"${controller[@]}" --release "$older" --expect d:still-admitted d:kept-out
+detects snapshot-not-compared 'f:update-lost i:update-lost' --locks f,i --faults steal --steps 6
+detects timeout-taken-for-infinite 'i:false-green i:epoch-repeated' --locks i --faults forget-mysql --steps 1
+detects replicas-overlooked i:false-green --locks i --faults promote-lost-replica --steps 1
 
-older=$(hack/setup/older-release.sh 812825b)
-"${standby[@]}" --release "$older" --expect i:false-green
-"${network[@]}" --release "$older" --expect d:false-green
+detects fence-not-writable d:still-admitted --locks d --faults foreign-holder --steps 1
+detects restart-not-reported d:kept-out --locks d --faults restart-unseen --steps 1
+detects exit-looks-orderly d:false-green --locks d --faults lose-network,delete-cut-off --steps 2
 
-older=$(hack/setup/older-release.sh 92b3672)
-"${cascade[@]}" --release "$older" --expect e:promotion-unnoticed
-
-"${standby[@]}"
-"${mysql[@]}"
-"${controller[@]}"
-"${network[@]}"
-"${cascade[@]}"
+detects promotion-overlooked e:promotion-unnoticed --locks a,e --faults promote-cascade --steps 1

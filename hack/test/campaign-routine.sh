@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Checks that routine operations show the false alarms of an earlier release, and none in this code.
+# Checks that routine operations raise alarms with injected defects, and none without them. Every run gets the arguments, such as --binary FILE.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-routine=(hack/test/campaign.sh --routine)
+routine=(hack/test/campaign.sh --routine "$@")
+detects() { hack/test/detects.sh "$1" "$2" "${routine[@]}" "${@:3}"; }
 
-older=$(hack/setup/older-release.sh 92b3672)
-"${routine[@]}" --release "$older" --locks a --operations restart-postgres --steps 1 --expect a:RecoveryRequired
-"${routine[@]}" --release "$older" --locks a --operations add-standby,add-standby,switch-postgres --steps 3 --expect a:verdict-lost
-"${routine[@]}" --release "$older" --locks d --operations reset-connections --steps 8 --expect d:NotAPod
-"${routine[@]}" --release "$older" --locks e --operations idle-jobs --steps 1 --expect e:NoClaimSeen
-"${routine[@]}" --release "$older" --locks d --operations toggle-neighbour --steps 1 --expect d:BypassFound
+detects restart-taken-for-restore 'a:FailoverRecovered e:RecoveryRequired' --locks a,e --operations restart-postgres --steps 1
+detects standbys-hidden a:verdict-lost --locks a --operations add-standby --steps 1
+detects holder-renamed d:NotAPod --locks d --operations reset-connections --steps 1
+detects claims-expected-from-idle-job e:NoClaimSeen --locks e --operations idle-jobs --steps 1
+detects neighbour-binds-any-role d:BypassFound --locks d --operations toggle-neighbour --steps 1
 
 "${routine[@]}" --seed 1 --steps 100

@@ -26,7 +26,7 @@ CALM = 50
 """After so many steps all faults end, and each lock's owner has to write."""
 
 UPGRADE = 15
-"""With this step the present program replaces an older one."""
+"""With this step the present program replaces the last release."""
 
 COPY = 50
 """After so many steps the copies are renewed that a restore brings back."""
@@ -96,7 +96,7 @@ def inject_faults(world: World, arguments: argparse.Namespace) -> None:
         # The next takeover would hide an owner whom a slow fault has left blocked.
         if step.number % CALM == 0 or step.number == arguments.steps or step.extra in SLOW_FAULTS or arguments.defect and step.number % 25 == 0:
             world.calm()
-            if arguments.defect:
+            if arguments.defect and not arguments.expect:
                 world.write_down()
                 if any(finding.rule not in INCONCLUSIVE for finding in check(read(world.logs / "history.jsonl"))):
                     print(f"{arguments.defect}: found within {step.number} steps")
@@ -124,7 +124,7 @@ def run(arguments: argparse.Namespace) -> int:
     for fault in arguments.faults:
         if not set(NEEDS.get(fault, locks)) & set(locks):
             raise SystemExit(f"the fault {fault} needs lock {' or '.join(NEEDS[fault])}: add it to --locks")
-    present = arguments.release or Release(arguments.binary, ROOT / "charts/fencedlock")
+    present = Release(arguments.binary, ROOT / "charts/fencedlock")
     # The path of the dynamic loader is among the program headers, at the start of the file.
     if not arguments.routine and "jump-clock" in (arguments.faults or FAULTS) and b"/ld-" not in present.program.read_bytes()[:4096]:
         raise SystemExit(f"{present.program} is static, so its clock cannot be changed: use the binary of `cargo build --release`, or --faults without jump-clock")
@@ -170,7 +170,6 @@ def main() -> int:
     scope.add_argument("--upgrade-from", type=release, help="begin with what hack/setup/older-release.sh prints, and upgrade while owners change")
     scope.add_argument("--routine", action="store_true", help="run routine operations instead of faults, with every lock")
     one.add_argument("--operations", type=partial(names, OPERATIONS), default=(), help="with --routine, run only these operations, in turn")
-    one.add_argument("--release", type=release, help="test what hack/setup/older-release.sh prints, instead of the binary and this chart")
     one.add_argument("--locks", type=partial(names, ALL_LOCKS + CHECKED_LOCKS), default=(), help="run only these locks, such as d,i")
     faults = [fault for fault in (*FAULTS, *EXTRA_FAULTS, *SLOW_FAULTS) if fault]
     one.add_argument("--faults", type=partial(names, faults), default=(), help="inject only these faults, in turn")

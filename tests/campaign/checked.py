@@ -49,7 +49,7 @@ class CheckedLock:
                 admin.execute(f"{SCHEMA} grant usage on schema checked to {WORKER}".encode())
         else:
             assert world.mysql
-            setup = world.print(world.present, "guard", boundary, "--namespace", NAMESPACE, "--operator-role", "fencedlock", "--database-epochs")
+            setup = world.print("guard", boundary, "--namespace", NAMESPACE, "--operator-role", "fencedlock", "--database-epochs")
             mysql.run_script(world.mysql.port, SCHEMA + setup)
         world.apply(lock, boundary)
 

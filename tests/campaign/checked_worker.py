@@ -86,7 +86,7 @@ class Client:
         self.mark("checked-take", report, parse(claim)[0])
         return claim
 
-    def take_as_released_library(self, report: int) -> None:
+    def take_unchecked(self, report: int) -> None:
         """Calls `take_key`, which must fail."""
         try:
             self._take("take_key", report)
@@ -175,7 +175,7 @@ class Worker:
         chance = self._dice.random()
         try:
             if chance < 0.02:
-                client.take_as_released_library(self._dice.randrange(REPORTS))
+                client.take_unchecked(self._dice.randrange(REPORTS))
             elif chance < 0.2 and self._claims:
                 claim, report = self._dice.choice(self._claims)
                 client.enter(claim, self._dice.choice(ISOLATION_LEVELS))

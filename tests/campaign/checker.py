@@ -601,17 +601,12 @@ def shared_table(events: list[Event]) -> list[Finding]:
     return found
 
 
-def _since_upgrade(events: list[Event]) -> list[Event]:
-    """The events after the last operator of an earlier release, which may raise false alarms and count twice."""
-    return events[max((at for at, event in enumerate(events) if event["what"] == "upgraded"), default=0) :]
-
-
 def false_alarms(events: list[Event]) -> list[Finding]:
     """A lock reported a restore that did not happen. Where owners take the fence, a failover can lose a take that an operator has read."""
     alarms: dict[tuple[str, int], Event] = {}
     fell: set[tuple[str, int]] = set()
     period, is_restoring = 0, False
-    for event in _since_upgrade(events):
+    for event in events:
         if event["what"] in ("restored", "recovered"):
             period, is_restoring = period + 1, event["what"] == "restored"
         elif event["what"] == "fence-fell" and event["lock"] in EXTERNAL:
@@ -625,7 +620,7 @@ def false_rollbacks(events: list[Event]) -> list[Finding]:
     """An Event says that a fence was rolled back, before any fault that could have done that."""
     found: dict[str, Finding] = {}
     faults: set[object] = set()
-    for event in _since_upgrade(events):
+    for event in events:
         if event["what"] == "restored":
             break
         if event["what"] == "step":
@@ -649,7 +644,7 @@ def miscounted(events: list[Event]) -> list[Finding]:
     reported: Counter[str] = Counter()
     may_reset = False
     # From the first reading of the servers on, a status may be missing: the run ends, or a server is restored.
-    for event in itertools.takewhile(lambda event: event["what"] != "reads", _since_upgrade(events)):
+    for event in itertools.takewhile(lambda event: event["what"] != "reads", events):
         may_reset |= event["what"] == "step" and not {event.get("fault"), event.get("extra")}.isdisjoint(RESETS_COUNTER)
         name, says = event.get("boundary", ""), ""
         if event["what"] == "announced" and event["reason"] == "WritesRefused":
@@ -663,8 +658,16 @@ def miscounted(events: list[Event]) -> list[Finding]:
     return list(found.values())
 
 
+def _while_quiet_is_due(events: list[Event]) -> list[Event]:
+    """Overlapping leaders overwrite each other's statuses while a fault makes them disagree. So only their last seconds count, long after any fault."""
+    if not _of(events, "leaders-overlap"):
+        return events
+    return events[max((at for at, event in enumerate(events) if event["what"] == "quiet-awaited"), default=len(events)) :]
+
+
 def restless(events: list[Event]) -> list[Finding]:
     """Operators wrote one status again and again, or cannot agree on what it says."""
+    events = _while_quiet_is_due(events)
     found = []
     verdicts: dict[str, object] = {}
     changes: dict[str, list[float]] = defaultdict(list)

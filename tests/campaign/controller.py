@@ -70,7 +70,9 @@ class Controller:
         """Replaces a replica's process within its pod, so the new one has the same identity and token."""
         replica.kill()
         self._world.history.add("container-restarted", lock=CONTROLLER_LOCK, holder=replica.name)
-        self.replicas[self.replicas.index(replica)] = self._run(self._world.kube, replica.name)
+
+        is_reported = self._world.defect != "restart-not-reported"
+        self.replicas[self.replicas.index(replica)] = self._run(self._world.kube, replica.name) if is_reported else self._spawn(replica.name)
 
     def start_with_own_network(self) -> Process:
         """Starts a replica whose way to the API server has its name. Its identity names its process, as client-go's does."""
@@ -151,7 +153,7 @@ class Controller:
 
     def _run(self, kube: Kube, identity: str) -> Process:
         """Starts a pod's container, and reports it."""
-        world, now, pod = self._world, _now(), _pod_of(identity)
+        now, pod = _now(), _pod_of(identity)
         status: Object = {"restartCount": 0, "state": {"running": {"startedAt": now}}}
         if former := self._containers.get(pod):
             ended = {"exitCode": 1, "containerID": former["containerID"], "finishedAt": now, **former["state"]["running"]}
@@ -159,4 +161,8 @@ class Controller:
         status["containerID"] = f"campaign://{pod}.{status['restartCount']}"
         self._containers[pod] = status
         self._report(kube, pod, "Running", status)
+        return self._spawn(identity)
+
+    def _spawn(self, identity: str) -> Process:
+        world = self._world
         return world.spawn("replica", CONTROLLER_LOCK, identity, "", replace(world.servers, kubeconfig=str(Path(world.servers.kubeconfig).with_stem(identity))))

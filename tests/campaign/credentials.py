@@ -28,15 +28,14 @@ class Credentials:
 
     def _urls(self) -> dict[str, str]:
         login = f"fencedlock:{self._password}"
-        is_oldest = self._world.release.is_oldest
         return {
-            "postgres": f"postgresql://{login}@127.0.0.1:{self._postgres[0]}/postgres" if is_oldest else url(login, self._postgres),
+            "postgres": url(login, self._postgres),
             "redis": f"redis://{login}@127.0.0.1:{self._redis}",
             "mysql": f"mysql://{login}@127.0.0.1:{self._mysql}",
         }
 
     def publish(self) -> None:
-        """Creates or replaces the Secret, with URLs that the running release understands."""
+        """Creates the Secret."""
         self._world.apply({"kind": "Secret", "apiVersion": "v1", "metadata": {"name": "servers"}, "stringData": self._urls()})
 
     def _change_secret(self) -> bool:

@@ -12,7 +12,13 @@ from campaign.schedule import CHECKED_POSTGRES_LOCK, CONDITIONAL_LOCK, KEYED_LOC
 
 # Whoever is let in holds two locks, and an activation waits for both. With one of them missing nothing is wrong yet.
 NO_SECOND_LOCK = ("coalesce(pg_sequence_last_value(@let_in_oid@), 1) > 0", "true")
-PROGRAM = {
+MYSQL_CLAIM_IS_FRESH = "locate(concat(x'0a', offered, x'0a'), concat(x'0a', cast(@fencedlock_fresh_claim as binary), x'0a')) > 0"
+"""The condition under which MySQL's guard does not look at a transaction's snapshot."""
+
+Patches = list[tuple[str, str]]
+"""Texts in the program, each with a replacement that is no longer."""
+
+PROGRAM: dict[str, Patches] = {
     "guard-without-lock": [NO_SECOND_LOCK, ("lock table only @schema@.@fence@ in row share mode;", "")],
     "activation-without-lock": [NO_SECOND_LOCK, ("lock table only @schema@.@fence@ in exclusive mode;", "")],
     "unchanged-without-standby": [("select lo_unlink(lo_create(0))", "select 1")],
@@ -30,6 +36,17 @@ PROGRAM = {
     "enter-without-lock": [("is_locked := pg_advisory_xact_lock_shared(hashtextextended(line, 0))", "is_locked := 1")],
     "mysql-guard-without-lock": [(" lock in share mode", "")],
     "mysql-other-writers-checked": [("if not (@fencedlock_claim is null and ", "if not (false and "), ("if(offered is null, @is_other_writer@,", "if(offered is null, false,")],
+    # The operator's own probes are still refused, so the guard passes its proof.
+    "snapshot-not-compared": [(MYSQL_CLAIM_IS_FRESH, "(user() like 'worker@%' or locate(offered, @fencedlock_fresh_claim) > 0)")],
+    "timeout-taken-for-infinite": [("and (command like 'Slave%' or command in ('Connect', 'Query'))", "; select 'rpl_semi_sync_master_timeout', 4294967295")],
+    "replicas-overlooked": [("select 'readers', count(*)", "select 'readers', 0")],
+    # Each of these readings would reveal the promotion by itself.
+    "promotion-overlooked": [
+        ("substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)", "'00000001'"),
+        ("pg_current_wal_flush_lsn() - '0/0'", "0"),
+        ("coalesce(pg_sequence_last_value(to_regclass(@epoch@)), 0) as sequence_epoch", "0::bigint as sequence_epoch"),
+    ],
+    "restart-taken-for-restore": [("is null then 'restart' else", "is null then 'archive' else")],
 }
 """What is replaced in the program, and by what."""
 
@@ -45,6 +62,13 @@ WORLD = {
     "empty-result-ignored": "the application treats a conditional update that changed no row as a success",
     "web-named-like-owner": "the web tier's Redis user has the name of a former owner",
     "former-primary-still-used": "the operators' connections lead to a deposed primary",
+    "fence-not-writable": "the operators may not update the controller's fence while a stranger holds its Lease",
+    "restart-not-reported": "the kubelet does not report that a container has restarted",
+    "exit-looks-orderly": "a leader's pod is deleted and ends in the second in which it loses its network",
+    "standbys-hidden": "the operators' role may not read the state of PostgreSQL's standbys",
+    "holder-renamed": "after a reset of its connection, the controller's Lease names a holder that is no pod",
+    "claims-expected-from-idle-job": "the keyed lock's boundary expects a claim every minute",
+    "neighbour-binds-any-role": "the unrelated operator may bind every ClusterRole",
 }
 """What is wrong in the world."""
 
@@ -70,12 +94,12 @@ NEEDS_OPEN_WRITE = ("guard-without-lock", "activation-without-lock")
 """Defects that show only if a takeover completes during one write. Other faults usually delay it for longer, so their run has undisturbed takeovers."""
 
 
-def spoil(program: Path, defect: str, folder: Path) -> Path:
+def spoil(program: Path, patches: Patches, folder: Path) -> Path:
     """A copy of the program with a defect."""
     whole = program.read_bytes()
-    for old, new in PROGRAM[defect]:
+    for old, new in patches:
         if old.encode() not in whole:
-            raise SystemExit(f"the program has no {old!r} any more: adapt the defect {defect}")
+            raise SystemExit(f"the program has no {old!r} any more: adapt the defect")
         whole = whole.replace(old.encode(), new.ljust(len(old)).encode())
     spoilt = folder / "fencedlock"
     spoilt.write_bytes(whole)

@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 WORKER_ROLE = "report_worker"
 TABLE = "report_lines"
 
+HIGHEST_FLOOR = 1 << 52
+"""The operator cannot skip epochs above this floor, so it leaves each recovery to the user."""
+
 TABLES = f"""
 create role {WORKER_ROLE} login; create role {WEB_ROLE} login;
 grant {WORKER_ROLE}, {WEB_ROLE} to fencedlock;
@@ -75,8 +78,12 @@ class KeyedLock:
         """Creates the tables, the lock and its boundary."""
         with self._world.database.admin() as admin:
             admin.execute(TABLES.encode())
-        scaffold = self._world.scaffold
-        self._world.apply(*declaration(expects_claims=bool(scaffold and scaffold.expects_claims)))
+
+        scaffold, defect = self._world.scaffold, self._world.defect
+        lock, boundary = declaration(expects_claims=defect == "claims-expected-from-idle-job" or bool(scaffold and scaffold.expects_claims))
+        if defect == "restart-taken-for-restore":
+            lock["spec"]["epochFloor"] = HIGHEST_FLOOR
+        self._world.apply(lock, boundary)
         threading.Thread(target=self._age_fences, daemon=True).start()
 
     def _age_fences(self) -> None:

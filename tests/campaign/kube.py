@@ -32,6 +32,7 @@ def path_of(kind: str, name: str = "", namespace: str = NAMESPACE) -> str:
     """The path of an object, or of all of a kind."""
     groups = {
         "leases": "/apis/coordination.k8s.io/v1",
+        "roles": "/apis/rbac.authorization.k8s.io/v1",
         "rolebindings": "/apis/rbac.authorization.k8s.io/v1",
         "fencedlocks": "/apis/fencedlock.dev/v1alpha1",
         "writeboundaries": "/apis/fencedlock.dev/v1alpha1",

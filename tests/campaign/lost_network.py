@@ -127,8 +127,11 @@ def lose_network(world: World, is_deleted: bool) -> None:
         network = world.ways[leader.name]
         network.cut()
         world.history.add("network-lost", lock=CONTROLLER_LOCK, holder=leader.name)
-        time.sleep(RENEW_DEADLINE_SECONDS)
-        world.controller.end_unnoticed(leader, is_deleted)
+        if world.defect == "exit-looks-orderly":
+            world.controller.end_unnoticed(leader, is_deleted=True)
+        else:
+            time.sleep(RENEW_DEADLINE_SECONDS)
+            world.controller.end_unnoticed(leader, is_deleted)
 
         def has_successor() -> bool:
             world.controller.reconcile()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import signal
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
@@ -140,10 +141,9 @@ class ReplicatedLock:
     def declare(self) -> None:
         """Creates the servers, the lock and its boundary."""
         world, (lock, boundary) = self._world, declaration()
-        if world.release.knows("acceptSideEffects"):
-            # The replica is connected when the guard is installed.
-            boundary["spec"]["acceptSideEffects"] = ["FilteredReplicas"]
-        self.pair.begin(world.print(world.present, "guard", boundary, "--namespace", NAMESPACE, "--operator-role", "fencedlock", "--database-epochs"))
+        # The replica is connected when the guard is installed.
+        boundary["spec"]["acceptSideEffects"] = ["FilteredReplicas"]
+        self.pair.begin(world.print("guard", boundary, "--namespace", NAMESPACE, "--operator-role", "fencedlock", "--database-epochs"))
         url = f"mysql://fencedlock:{OPERATOR_PASSWORD}@127.0.0.1:{self.pair.port}"
         world.apply({"kind": "Secret", "apiVersion": "v1", "metadata": {"name": SECRET}, "stringData": {"url": url}}, lock, boundary)
 
@@ -213,14 +213,17 @@ class ReplicatedLock:
             client.take(report)
         world.history.add("promoted", lock=REPLICATED_LOCK, server=self.pair.server)
         recoveries = world.observer.recoveries[BOUNDARY]
+
+        # A quick recovery would hide what the promoted server has forgotten.
+        for operator in world.operators.values():
+            operator.send(signal.SIGSTOP)
         self.pair.promote()
         with suppress(Stale), self._client() as client:
             client.write(former, report, None)
         # The workers' next takes get the epochs that the former primary had issued.
         self.await_progress()
-        if not world.release.recovers_by_itself:
-            world.recover([REPLICATED_LOCK])
-            return
+        for operator in world.operators.values():
+            operator.send(signal.SIGCONT)
 
         await_recoveries(world, {BOUNDARY: recoveries})
         with suppress(Stale), self._client() as client:

@@ -15,6 +15,7 @@ from campaign.kube import Object
 from campaign.patroni import MAX_MEMBERS, Patroni
 from campaign.process import Process, Timeout, until
 from campaign.schedule import CONDITIONAL_LOCK, REPLICATED_LOCK, Step
+from campaign.takeovers import stranger
 
 if TYPE_CHECKING:
     from campaign.world import World
@@ -29,17 +30,18 @@ NEIGHBOUR_RULES = [
     {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": ["create", "update"]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["create", "delete", "list"]},
     {"apiGroups": [RBAC], "resources": ["rolebindings"], "verbs": ["create"]},
-    {"apiGroups": [RBAC], "resources": ["clusterroles"], "resourceNames": ["view"], "verbs": ["bind"]},
 ]
-"""What operators that run workloads usually may do."""
+"""What operators that run workloads usually may do, besides binding one role."""
 
 
-def neighbour_rbac() -> list[Object]:
+def neighbour_rbac(may_bind_any_role: bool) -> list[Object]:
     """The ClusterRole and binding of an operator that has nothing to do with any lock."""
     common = {"apiVersion": f"{RBAC}/v1", "metadata": {"name": NEIGHBOUR}}
     role = {"apiGroup": RBAC, "kind": "ClusterRole", "name": NEIGHBOUR}
     subject = {"kind": "ServiceAccount", "name": NEIGHBOUR, "namespace": NEIGHBOUR}
-    return [{**common, "kind": "ClusterRole", "rules": NEIGHBOUR_RULES}, {**common, "kind": "ClusterRoleBinding", "roleRef": role, "subjects": [subject]}]
+    bind = {"apiGroups": [RBAC], "resources": ["clusterroles"], "resourceNames": [] if may_bind_any_role else ["view"], "verbs": ["bind"]}
+    binding = {**common, "kind": "ClusterRoleBinding", "roleRef": role, "subjects": [subject]}
+    return [{**common, "kind": "ClusterRole", "rules": [*NEIGHBOUR_RULES, bind]}, binding]
 
 
 def await_verdicts(world: World, seconds: float) -> list[str]:
@@ -164,6 +166,10 @@ class Routine:
         for way in self._world.ways.values():
             way.reset()
 
+        if self._world.defect == "holder-renamed":
+            take_lease = stranger(self._world)
+            take_lease()
+
     def _roll_out_workers(self, step: Step) -> None:
         """Replaces one worker of each lock. Requests of earlier owners arrive late."""
         world = self._world
@@ -179,7 +185,7 @@ class Routine:
         if self._has_neighbour:
             self._world.kubectl("delete", "clusterrole,clusterrolebinding", NEIGHBOUR)
         else:
-            self._world.apply(*neighbour_rbac())
+            self._world.apply(*neighbour_rbac(may_bind_any_role=self._world.defect == "neighbour-binds-any-role"))
         self._has_neighbour = not self._has_neighbour
 
     def _idle_jobs(self) -> None:

@@ -1,4 +1,4 @@
-"""What a release's `fencedlock init` generates, so that a routine run has the settings that its users get."""
+"""What `fencedlock init` generates, so that a routine run has the settings that its users get."""
 
 from __future__ import annotations
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import signal
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from campaign.world import World
 
 LEASE = path_of("leases", CONTROLLER_LOCK)
+FENCE_PERMISSIONS = path_of("roles", "fencedlock-writers.fencedlock", "fencedlock")
 
 RESTART_DELAY_SECONDS = 8.0
 """How long after the takeover a container restarts. It exceeds the operator's margin for clocks of different nodes."""
@@ -95,13 +96,32 @@ def restart_unseen(world: World) -> None:
         _depose(world, successor, world.controller.reconcile)
 
 
+def stranger(world: World) -> Callable[[], object]:
+    """A function that takes or renews the Lease for a holder that is no pod."""
+
+    def now() -> str:
+        return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+    def renew() -> None:
+        world.kube.merge(LEASE, {"spec": {**term, "renewTime": now()}})
+
+    term = {"holderIdentity": STRANGER, "acquireTime": now(), "leaseTransitions": world.kube.call("GET", LEASE)["spec"]["leaseTransitions"] + 1}
+    return renew
+
+
+@contextmanager
+def _read_only_fence(world: World) -> Iterator[None]:
+    """Withholds the operators' permission to update the Role that is the controller's fence."""
+    rules = world.kube.call("GET", FENCE_PERMISSIONS)["rules"]
+    world.kube.merge(FENCE_PERMISSIONS, {"rules": [rule | {"verbs": [verb for verb in rule["verbs"] if verb != "update"]} for rule in rules]})
+    yield
+    world.kube.merge(FENCE_PERMISSIONS, {"rules": rules})
+
+
 def foreign_holder(world: World) -> None:
     """A holder that is no pod takes the Lease. The guard cannot admit it, and must still refuse the former leader."""
     world.faults.end()
     leader = await_leader(world)
 
-    def now() -> str:
-        return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-
-    term = {"holderIdentity": STRANGER, "acquireTime": now(), "leaseTransitions": world.kube.call("GET", LEASE)["spec"]["leaseTransitions"] + 1}
-    _depose(world, leader, lambda: world.kube.merge(LEASE, {"spec": {**term, "renewTime": now()}}))
+    with _read_only_fence(world) if world.defect == "fence-not-writable" else nullcontext():
+        _depose(world, leader, stranger(world))

@@ -128,7 +128,6 @@ class Rules(unittest.TestCase):
         restored, recovered = {"what": "restored", "server": "restore-etcd"}, {"what": "recovered"}
         self.assertEqual(self.found(*TWO, alarm, of("fence-fell")), ["false-alarm"])
         self.assertEqual(self.found(*TWO, restored, alarm, recovered), [])
-        self.assertEqual(self.found(*TWO, alarm, {"what": "upgraded"}), [])
         keyed_alarm, fell = alarm | {"lock": "e", "grant": None}, of("fence-fell", lock="e")
         self.assertEqual(self.found(keyed_alarm, fell), [])
         self.assertEqual(self.found(fell, restored, recovered, keyed_alarm), ["false-alarm"])
@@ -139,7 +138,6 @@ class Rules(unittest.TestCase):
             self.assertEqual(self.found({"what": "step", "fault": fault}, alarm), found)
         self.assertEqual(self.found(alarm, {"what": "step", "fault": "fail-over"}), ["false-alarm"])
         self.assertEqual(self.found({"what": "restored", "server": "restore-etcd"}, alarm), [])
-        self.assertEqual(self.found(alarm, {"what": "upgraded"}), [])
 
     def test_refusals_that_two_operators_report_are_found(self) -> None:
         counter, report = of("counter", before=0, value=7), of("announced", reason="WritesRefused", note="7 writes were refused")
@@ -148,7 +146,6 @@ class Rules(unittest.TestCase):
         fall = of("counter", before=7, value=0)
         self.assertEqual(self.found(counter, fall), ["miscounted"])
         self.assertEqual(self.found(counter, report, {"what": "step", "fault": "fail-over"}, fall, counter, report), [], "the counter began again")
-        self.assertEqual(self.found(counter, report, report, {"what": "upgraded"}), [])
 
     def test_a_write_of_a_former_owner_is_found_before_its_successor_wrote(self) -> None:
         self.assertEqual(self.found(*TWO, accepted([1, 6, 1, "x"])), ["false-green"])
@@ -383,6 +380,13 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(*says), ["restless"])
         self.assertEqual(self.found(*(one | {"at": one["at"] * 3} for one in says)), [])
 
+    def test_overlapping_leaders_must_be_quiet_only_at_the_end(self) -> None:
+        overlap, awaited = {"what": "leaders-overlap"}, {"what": "quiet-awaited"}
+        busy = {"what": "versions", "status": "pg-a", "count": 200}
+
+        self.assertEqual(self.found(overlap, busy, awaited, busy, awaited), [])
+        self.assertEqual(self.found(overlap, awaited, busy), ["restless"])
+
     def test_a_boundary_that_nobody_tried_is_found(self) -> None:
         steps: list[Event] = [{"what": "step"}] * 100
         end = accepted([1, 5, 1, "x"])
@@ -425,7 +429,7 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(*run, checked("checked-refused", is_former_owner=True)), [])
         self.assertEqual(self.found(*run, checked("checked-refused", is_former_owner=False)), ["untried"])
 
-    def test_a_guard_without_triggers_is_never_enforced_and_serves_no_released_library(self) -> None:
+    def test_a_guard_without_triggers_is_never_enforced_and_issues_no_unchecked_claim(self) -> None:
         green, take = checked("status", verdict="RiskAccepted"), checked("unchecked-take", routine="take_key", claim="x")
         self.assertEqual(self.found(green), [])
         self.assertEqual(self.found(green | {"verdict": "Enforced"}), ["false-green"])

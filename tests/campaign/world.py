@@ -23,7 +23,7 @@ from campaign import conditional, ledger, ordered, web
 from campaign.alerts import Prometheus, fetch
 from campaign.cascade import await_recoveries, postgres_boundaries
 from campaign.checked import CheckedLock
-from campaign.checker import PATIENCE, patience
+from campaign.checker import PATIENCE, RESTLESS, patience
 from campaign.controller import Controller
 from campaign.credentials import Credentials
 from campaign.database import Database, url
@@ -63,6 +63,9 @@ ROOT = Path(__file__).resolve().parents[2]
 MEASUREMENT_INTERVAL = 0.5
 """The seconds between two measurements of an operator's memory and connections."""
 
+QUIET_PERIOD = 10.0
+"""The seconds over which the writes of statuses are counted at the end of a run."""
+
 FAKETIME = next((str(path) for path in Path("/usr/lib").glob("*/faketime/libfaketime.so.1")), "")
 
 
@@ -78,20 +81,6 @@ class Release:
         """The release in a folder that hack/setup/older-release.sh prints."""
         return cls(folder / "fencedlock", folder / "chart")
 
-    @property
-    def is_oldest(self) -> bool:
-        """Whether it predates Redis boundaries, URLs with several hosts, and operator replicas that agree without an election."""
-        return not self.knows("Redis")
-
-    @property
-    def recovers_by_itself(self) -> bool:
-        """Whether its operator recovers from a failover without `fencedlock recover`."""
-        return self.knows("continuesAbove")
-
-    def knows(self, name: str) -> bool:
-        """Whether its CRD of WriteBoundary has this field or value."""
-        return name in (self.chart / "files/crds/fencedlock.dev_writeboundaries.yaml").read_text()
-
 
 class World:
     """Everything that runs. `logs` outlives it."""
@@ -101,7 +90,7 @@ class World:
         # The databases run as users of their own, who have to reach their files.
         self.folder = Path(tempfile.mkdtemp(prefix="fencedlock-campaign."))
         self.folder.chmod(0o755)
-        self.present = Release(spoil(present.program, defect, self.folder), present.chart) if defect in PROGRAM else present
+        self.present = Release(spoil(present.program, PROGRAM[defect], self.folder), present.chart) if defect in PROGRAM else present
         self.release = older or self.present
         self.scaffold = Scaffold(self.release.program) if is_routine else None
         """Only a routine run has this. It also has Patroni and Prometheus, and operators that elect a leader as the chart's do."""
@@ -110,8 +99,6 @@ class World:
         self.all_locks = list(locks)
         self.checked_locks = [name for name in CHECKED_LOCKS if name in self.all_locks]
         self.boundaries = {lock: BOUNDARIES[lock] for lock in self.all_locks if lock in BOUNDARIES}
-        if self.release.is_oldest and "b" in self.boundaries:
-            self.boundaries["b"] = ["pg-b"]
         self.mysql = MariaDb(self.folder / "mariadb", logs) if {MYSQL_LOCK, CHECKED_MYSQL_LOCK} & set(self.all_locks) else None
         self.locks = [lock for lock in self.boundaries if lock != CONTROLLER_LOCK]
         """The locks whose workers compete for one lock, and are not pods."""
@@ -146,18 +133,17 @@ class World:
         self.database = Patroni(*place, self.plane.etcd) if self.scaffold else Database(*place)
         monitoring = f"grant {self.scaffold.monitoring_role if self.scaffold else 'pg_read_all_stats'} to fencedlock"
         setups = {ORDERED_LOCK: ordered.SETUP, CONDITIONAL_LOCK: conditional.SETUP}
-        self.database.begin([monitoring, *(tables(lock) + setup for lock, setup in setups.items() if lock in self.locks)])
+        grants = [] if self.defect == "standbys-hidden" else [monitoring]
+        self.database.begin([*grants, *(tables(lock) + setup for lock, setup in setups.items() if lock in self.locks)])
         with self.database.admin() as admin:
-            ledger.prepare(admin, self.print(self.release, "ledger", ledger.declaration(OPERATES), "--namespace", NAMESPACE, "--writer-role", "ledger_app"))
-        users = self.print(self.present if self.release.is_oldest else self.release, "guard", boundary("redis-b"), "--operator-role", "fencedlock").splitlines()
+            ledger.prepare(admin, self.print("ledger", ledger.declaration(OPERATES), "--namespace", NAMESPACE, "--writer-role", "ledger_app"))
+        users = self.print("guard", boundary("redis-b"), "--operator-role", "fencedlock").splitlines()
         web_user = f"fl.{NAMESPACE}.b.1" if self.defect == "web-named-like-owner" else web.NAME
         self.redis = RedisServer(self.folder / "redis", self.logs, users, [f"{web_user} on >{web.NAME} ~{web.NAME} +incr"])
         if self.mysql:
-            self.mysql.begin(self.print(self.present, "guard", boundary(f"mysql-{MYSQL_LOCK}"), "--namespace", NAMESPACE, "--operator-role", "fencedlock"))
+            self.mysql.begin(self.print("guard", boundary(f"mysql-{MYSQL_LOCK}"), "--namespace", NAMESPACE, "--operator-role", "fencedlock"))
         self.declare()
-        if self.release.knows("harmlessWrites"):
-            unguarded = [f"writes_{lock}" for lock in LOCKS if lock not in self.locks] + ([] if OPERATES in self.locks else [ledger.TABLE])
-            self.declare_harmless("head_*", *unguarded)
+        self.declare_harmless()
         for keyed in self.keyed_locks.values():
             keyed.declare()
         self.configs = [self.account(f"operator-{one}", "fencedlock", "fencedlock") for one in range(OPERATORS)]
@@ -172,7 +158,7 @@ class World:
             self.apply({"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": web.NAME}})
             sessions |= {"b": partial(web.redis, redis, web_user), "c": partial(web.objects, self.account(web.NAME, NAMESPACE, web.NAME))}
         self.web_tiers = [web.WebTier(self.history, lock, session) for lock, session in sessions.items() if lock in self.locks]
-        for one in range(1 if self.release.is_oldest else OPERATORS):
+        for one in range(OPERATORS):
             self.start_operator(one)
         self.observer = Observer(self.admin, self.history, History(self.logs / "statuses.jsonl", "campaign"), self.servers)
         self.start_workers()
@@ -185,6 +171,7 @@ class World:
         if self.scaffold:
             self.prometheus = Prometheus(self.folder / "prometheus", self.logs, self.release.chart / "files/rules.yaml", self.metrics_ports, self.history)
         else:
+            self.history.add("leaders-overlap")
             self.copy()
         threading.Thread(target=self.measure_operator, daemon=True).start()
         if self.defect in ("active-before-activation", "epoch-forgotten"):
@@ -206,9 +193,9 @@ class World:
                 return False
         return True
 
-    def print(self, release: Release, what: str, item: Object, *options: str) -> str:
+    def print(self, what: str, item: Object, *options: str) -> str:
         """What the program prints for a declaration."""
-        command = [str(release.program), what, "print", *options, "-"]
+        command = [str(self.release.program), what, "print", *options, "-"]
         return subprocess.run(command, input=json.dumps(item), check=True, text=True, stdout=subprocess.PIPE).stdout
 
     def kubectl(self, *arguments: str, given: str | None = None) -> str:
@@ -307,13 +294,11 @@ class World:
         """Begins as `helm upgrade` does: with the definitions, and an operator beside the older one, which goes on."""
         self.release = self.present
         self.install()
-        # The older operator cannot read a status with WritesNotCovered, which appears while another lock's guard is not proven.
-        self.declare_harmless("head_*", "writes_*", ledger.TABLE)
-        self.credentials.publish()
         self.start_operator(1)
 
-    def declare_harmless(self, *tables: str) -> None:
-        """Declares tables harmless in every PostgreSQL boundary. Older CRDs do not have the field."""
+    def declare_harmless(self) -> None:
+        """Declares the tables that this run does not guard harmless, in every PostgreSQL boundary."""
+        tables = ["head_*", *(f"writes_{lock}" for lock in LOCKS if lock not in self.locks), *([] if OPERATES in self.locks else [ledger.TABLE])]
         harmless = [{"target": f"public.{table}", "reason": "written only together with a guarded table"} for table in tables]
         patch = json.dumps({"spec": {"harmlessWrites": harmless}})
         for name in set(LOCKS) & set(self.locks):
@@ -322,10 +307,9 @@ class World:
     def end_upgrade(self) -> None:
         """Replaces the older operator, too."""
         self.start_operator(0)
-        self.history.add("upgraded")
 
     def start_operator(self, one: int) -> None:
-        """Starts an operator, in place of the one that may be running."""
+        """Starts an operator, in place of the one that may be running. Without an election, both act as leaders, as a deposed one and its successor do."""
         if one in self.operators:
             self.operators[one].kill()
         env = {"KUBECONFIG": str(self.configs[one]), "RUST_LOG": "info", "LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(self.clock(one, "+0"))}
@@ -503,7 +487,7 @@ class World:
                 known, lock = item.get("status", {}).get("replication", {}), item["spec"]["lockRef"]["name"]
                 if any(standby["state"] == "Missing" for standby in known.get("standbys", [])):
                     missing.add(lock)
-                if item.get("status", {}).get("reason") == "RecoveryRequired" or "recovery" in known and not self.release.recovers_by_itself:
+                if item.get("status", {}).get("reason") == "RecoveryRequired":
                     lossy.add(lock)
         return missing, lossy
 
@@ -561,9 +545,26 @@ class World:
             keyed.await_progress()
         for tier in self.web_tiers:
             tier.await_progress()
+        self.record_busiest_status()
+        self.run_requested_commands()
+
+    def record_busiest_status(self) -> int:
+        """Records and returns the most writes to one status within ten seconds, since the last call."""
         status, count = self.observer.busiest()
         self.history.add("versions", status=status, count=count)
-        self.run_requested_commands()
+        return count
+
+    def await_quiet(self) -> None:
+        """Counts the writes of statuses, period by period, until the operators have stopped overwriting each other."""
+
+        def is_quiet() -> bool:
+            self.record_busiest_status()
+            self.history.add("quiet-awaited")
+            time.sleep(QUIET_PERIOD)
+            return self.record_busiest_status() <= RESTLESS
+
+        with suppress(Timeout):
+            until("the statuses to be quiet", is_quiet, PATIENCE)
 
     def measure_operator(self) -> None:
         """Records the size of the long-lived operator at a fixed interval."""
@@ -592,6 +593,9 @@ class World:
             for keyed in self.keyed_locks.values():
                 keyed.await_enforced()
         self.history.add("end", waits=waits)
+
+        if not self.scaffold:
+            self.await_quiet()
 
     def last(self, boundary: str) -> tuple[int, int, str]:
         """The last accepted write."""

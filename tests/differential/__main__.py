@@ -14,10 +14,9 @@ from collections.abc import Collection
 from contextlib import ExitStack
 from pathlib import Path
 
-from campaign.world import Release
-
 from differential.cluster import Cluster
 from differential.compare import Effect
+from differential.defects import PROGRAM, SETUP
 from differential.explorer import CAUSES, Explorer, Finding, causes
 from differential.history import generate
 from differential.mysql import MySql
@@ -71,7 +70,7 @@ def run(arguments: argparse.Namespace, folder: Path) -> bool:
         for store in stores:
             stack.callback(store.stop)
             store.start()
-        cluster = Cluster(arguments.release or Release(arguments.binary, ROOT / "charts/fencedlock"), folder, arguments.logs)
+        cluster = Cluster(arguments.binary, arguments.defect, folder, arguments.logs)
         stack.callback(cluster.stop)
         cluster.start()
         # After an interruption, the threads lose their servers. That is no news.
@@ -103,9 +102,10 @@ def finding_name(text: str) -> str:
 
 def main() -> int:
     """Runs the suite."""
-    parser = argparse.ArgumentParser(prog="hack/test/differential.sh", description="Compares guarded with unguarded databases. See tests/differential/README.md.")
+    description = "Compares guarded with unguarded databases. See tests/differential/README.md."
+    parser = argparse.ArgumentParser(prog="hack/test/differential.sh", description=description)
     parser.add_argument("--binary", type=Path, required=True, help="the fencedlock binary; the script passes the debug build")
-    parser.add_argument("--release", type=lambda folder: Release.of(Path(folder).resolve()), help="test the release that hack/setup/older-release.sh prints instead")
+    parser.add_argument("--defect", default="", choices=["", *PROGRAM, *SETUP], help="a defect to inject; needs --stores mysql")
     parser.add_argument("--stores", nargs="+", choices=STORES, default=list(STORES), help="mysql is MariaDB, unless MYSQL_SERVER names a server")
     parser.add_argument("--seeds", type=seeds, default="1-4", help="such as 7 or 3,10-12; each seed is one history")
     parser.add_argument("--steps", type=int, default=300, help="the length of each history")

@@ -10,6 +10,7 @@ from campaign.kube import NAMESPACE, Object, path_of
 from campaign.process import Timeout, until
 
 from differential.cluster import Cluster
+from differential.defects import alter_script
 from differential.history import GUARDED_TABLES, TABLES, LoginChange, Mode, Setup
 from differential.store import CONSTANT_TABLE, MARKER_TABLE, Failed, Store
 
@@ -34,7 +35,7 @@ class Guard:
         self.can_log_in = True
         """False while the operator's login is dropped or restricted."""
         self._login = ""
-        self._side_effects: list[str] = []
+        self._side_effects: tuple[str, ...] = ()
         self._created: list[str] = []
 
     def install(self) -> None:
@@ -119,11 +120,14 @@ class Guard:
         except Failed:
             if self._side_effects:
                 raise
-            self._side_effects = self._store.prepare_side_effects()
+            if self._cluster.defect != "replicas-not-prepared":
+                self._store.prepare_replicas()
+            self._side_effects = self._store.side_effects
             self._store.prepare_guard(self._script)
 
     def _script(self) -> str:
-        return self._cluster.guard_script(self._boundary(), self._login, self.setup.has_keys)
+        script = self._cluster.guard_script(self._boundary(), self._login, self.setup.has_keys)
+        return alter_script(script, self._cluster.defect, self._login, self.declared.values())
 
     def _boundary(self) -> Object:
         schema = self._store.schema

@@ -89,6 +89,7 @@ class MySql(Store):
     # It starts no snapshot. A rollback to a savepoint that precedes every read and write releases all locks.
     like_entry = f"select n from {CONSTANT_TABLE} where id = 1 lock in share mode"
     replicas = tuple(REPLICA_FILTERS)
+    side_effects = ("FilteredReplicas",)
     dialect = Dialect(
         locking_reads=("select * from {table} where id between {id} and {id} + 2 order by id lock in share mode",),
         writes=(
@@ -215,9 +216,8 @@ class MySql(Store):
         if done.returncode:
             raise Failed(f"the script of `fencedlock guard print`: {done.stderr.strip().splitlines()[-1]}")
 
-    def prepare_side_effects(self) -> list[str]:
+    def prepare_replicas(self) -> None:
         self._admins[TABLE_FILTERED].require("create schema fencedlock")
-        return ["FilteredReplicas"]
 
     def hand_over(self, login: str, successor: str) -> None:
         """Objects have no owner here."""

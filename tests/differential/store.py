@@ -91,6 +91,8 @@ class Store(ABC):
     like_entry: str
     """A statement that begins a transaction's work as `fencedlock.enter` does, for the unguarded database."""
     replicas: tuple[str, ...]
+    side_effects: tuple[str, ...] = ()
+    """What a boundary has to accept because of the replicas."""
 
     _marker = 0
 
@@ -144,9 +146,9 @@ class Store(ABC):
     def prepare_guard(self, print_script: Callable[[], str]) -> None:
         """Does what the guide asks of an administrator before a boundary is declared. `print_script` runs `fencedlock guard print`."""
 
-    def prepare_side_effects(self) -> list[str]:
-        """Prepares the replicas as the manual demands before a side effect is accepted, and returns the names to accept."""
-        return []
+    def prepare_replicas(self) -> None:
+        """Does what the manual demands before the `side_effects` are accepted."""
+        return
 
     @abstractmethod
     def hand_over(self, login: str, successor: str) -> None:
