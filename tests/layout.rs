@@ -569,6 +569,7 @@ fn the_root_uses_each_of_its_dependencies() {
 fn the_operator_and_the_audit_depend_on_no_store() {
     crate_named("fencedlock-audit").assert_independent_of(STORES);
     crate_named("fencedlock-operator").assert_independent_of(STORES);
+    crate_named("fencedlock-source").assert_independent_of(STORES);
 }
 
 #[test]
@@ -591,7 +592,12 @@ fn the_tests_of_a_store_compile_neither_the_facade_nor_the_operator_nor_the_audi
             compiled.contains("fencedlock-store"),
             "{store}: {compiled:?}"
         );
-        for large in [FACADE, "fencedlock-audit", "fencedlock-operator"] {
+        for large in [
+            FACADE,
+            "fencedlock-audit",
+            "fencedlock-operator",
+            "fencedlock-source",
+        ] {
             assert!(
                 !compiled.contains(large),
                 "the tests of {store} compile {large}: {compiled:?}"

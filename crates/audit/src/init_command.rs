@@ -2,8 +2,7 @@
 
 use fencedlock_catalog::findings::{AuditFinding, object::ObjectId};
 use fencedlock_core::util::text::shell_quoted;
-
-use super::source::{Fenceable, LockSite};
+use fencedlock_source::{Fenceable, LockSite};
 
 /// The command for a shell, if `init` can fence the lock. Without a workload, the user has to replace `NAME`.
 pub fn init_command(site: &LockSite, workload: Option<&ObjectId>) -> Option<String> {

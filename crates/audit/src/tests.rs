@@ -11,6 +11,7 @@ use fencedlock_catalog::findings::{
     Severity,
     object::{LocatedFinding, SourceLocation},
 };
+use fencedlock_source::{LockSite, Patterns, SourceKind, classify, resolve, scan};
 use fencedlock_testkit::repository;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
@@ -19,7 +20,6 @@ use serde_json::Value;
 use crate::{
     assess::{input::AuditInput, lookup::AuditOptions, read},
     inventory::LockMechanism,
-    source,
 };
 
 /// A manifest or a source file, with the expected results. `?` stands for an unknown name.
@@ -33,17 +33,17 @@ struct Example {
 
 /// Scans a source file and returns the results in the format of an example's `finds` field.
 fn source_results(file: &str, code: &str) -> BTreeSet<String> {
-    static PATTERNS: LazyLock<source::Patterns> = LazyLock::new(|| source::Patterns::new(&[]));
-    let Some(source::SourceKind::Supported(language)) = source::classify(Path::new(file)) else {
+    static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| Patterns::new(&[]));
+    let Some(SourceKind::Supported(language)) = classify(Path::new(file)) else {
         panic!("{file}")
     };
-    let sites = source::resolve(
-        &[source::scan(&PATTERNS, language, &file.into(), code.into())],
+    let sites = resolve(
+        &[scan(&PATTERNS, language, &file.into(), code.into())],
         &[],
         &PATTERNS,
     )
     .sites;
-    let describe = |site: &source::LockSite| {
+    let describe = |site: &LockSite| {
         format!(
             "{}: {} {}",
             site.place.line,

@@ -1,11 +1,11 @@
 //! Fences a lock that the application's code already takes. The database issues the epochs, and a worker library
 //! checks each transaction, or sends the claim to triggers.
 
-use fencedlock_audit::source::Fenceable;
 use fencedlock_core::{
     api::{GuardMode, LockClass},
     util::text::{and_more, shorten, yaml_quoted},
 };
+use fencedlock_source::Fenceable;
 use fencedlock_store::catalogue::{Catalogue, Role};
 
 use super::{

@@ -1,7 +1,7 @@
 //! Recognises an application's framework and driver, and lists the lines that make its lock take a fence.
 
-use fencedlock_audit::source::Fenceable;
 use fencedlock_catalog::systems::Language;
+use fencedlock_source::Fenceable;
 
 use super::{choices::DatabaseType, source::SourceLock};
 

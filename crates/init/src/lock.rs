@@ -6,7 +6,6 @@ use fencedlock_audit::{
         Declarations,
         scaffold::{LockHead, lease_coordinator},
     },
-    source::SiteDeclaration,
 };
 use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
 use fencedlock_core::{
@@ -17,6 +16,7 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::schema;
+use fencedlock_source::SiteDeclaration;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::{

@@ -11,10 +11,12 @@ use fencedlock_audit::{
     assess::survey::Survey,
     manifests::Exclude,
     scan::{ScanError, config::AuditConfig, files, files::ReadOptions, render::RenderOptions},
-    source::{Fenceable, GuardedDatabase, LockSite, SourceKind, StoreClients, files::kind_of_text},
 };
 use fencedlock_catalog::systems::Language;
 use fencedlock_core::{api::TokenKind, util::text::plural};
+use fencedlock_source::{
+    Fenceable, GuardedDatabase, LockSite, SourceKind, StoreClients, files::kind_of_text,
+};
 
 use super::{choices::DatabaseType, error::InitError};
 

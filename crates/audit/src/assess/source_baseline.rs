@@ -3,16 +3,14 @@
 use std::collections::{HashMap, HashSet};
 
 use fencedlock_catalog::findings::AuditFinding;
+use fencedlock_source::{
+    Fenceable,
+    entries::{LockIndex, Matches, ambiguous},
+    files,
+};
 
 use super::survey::{Survey, UnreadKind};
-use crate::{
-    baseline::{Baseline, BaselineEntry, SOURCE_CODE, is_about_source_lock},
-    source::{
-        Fenceable,
-        entries::{LockIndex, Matches, ambiguous},
-        files,
-    },
-};
+use crate::baseline::{Baseline, BaselineEntry, SOURCE_CODE, is_about_source_lock};
 
 /// Returns the findings for the entries that match several locks, which are removed.
 pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFinding> {

@@ -5,10 +5,10 @@ use fencedlock_catalog::findings::{
     catalogue as rule,
     object::{LocatedFinding, SourceLocation},
 };
+use fencedlock_source::{LockSite, PossibleLock, ProjectClients};
 use serde::Serialize;
 
 use super::verdicts::Assessment;
-use crate::source::{LockSite, PossibleLock, ProjectClients};
 
 /// Empty for the audit of a cluster.
 #[derive(Debug, Default)]

@@ -1,8 +1,7 @@
 //! Recognises the database that a pod connects to.
 
+use fencedlock_source::GuardedDatabase;
 use serde_json::Value;
-
-use crate::source::GuardedDatabase;
 
 /// The database to which the containers of a pod connect. A database server itself is no such client.
 pub(super) fn database_of(pod: &Value, is_long_running: bool) -> Option<GuardedDatabase> {

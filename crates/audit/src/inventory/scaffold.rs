@@ -16,6 +16,7 @@ use fencedlock_core::{
     api::{LockClass, TokenKind},
     util::text::{printable, shorten, yaml_quoted as quoted},
 };
+use fencedlock_source::{LockSite, SiteDeclaration};
 
 use super::{
     collect::Inventory,
@@ -26,7 +27,6 @@ use super::{
     traits::WorkloadTraits,
     undeclared::UndeclaredLock,
 };
-use crate::source::{LockSite, SiteDeclaration};
 
 /// Renders one YAML document per distinct detected lock, without knowledge of its workload.
 pub fn lock_manifests(detected: &[DetectedLock]) -> String {

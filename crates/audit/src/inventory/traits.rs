@@ -6,12 +6,12 @@ use fencedlock_catalog::findings::{
     catalogue as rule,
     object::{LocatedFinding, ObjectId},
 };
+use fencedlock_source::GuardedDatabase;
 
 use super::{
     detected_lock::{DetectedLock, LockMechanism},
     elections::DetectedElection,
 };
-use crate::source::GuardedDatabase;
 
 #[derive(Debug, Default)]
 pub(crate) struct WorkloadTraits {

@@ -9,6 +9,7 @@ use fencedlock_catalog::{
     findings::object::SourceLocation,
     systems::{Risk, catalog},
 };
+use fencedlock_source::{Fenceable, LockSite};
 
 use super::{
     detected_lock::{DetectedLock, LockMechanism},
@@ -16,7 +17,6 @@ use super::{
     release::is_release,
     traits::WorkloadTraits,
 };
-use crate::source::{Fenceable, LockSite};
 
 /// One lock, with everything that shows it. At least one of its lists has an entry.
 #[derive(Debug, Default)]

@@ -13,6 +13,7 @@ use fencedlock_catalog::{
     },
     systems::{SignSet, catalog},
 };
+use fencedlock_source::GuardedDatabase;
 use serde_json::Value;
 
 use super::{
@@ -24,7 +25,6 @@ use super::{
     run_command::RunLock,
     singleton::{self, Single},
 };
-use crate::source::GuardedDatabase;
 
 /// The volume claim data of an object.
 #[derive(Clone, Debug)]

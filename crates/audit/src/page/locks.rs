@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use fencedlock_catalog::findings::object::LocatedFinding;
 use fencedlock_core::{api::Verdict, util::text::plural};
+use fencedlock_source::PossibleLock;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -20,7 +21,6 @@ use super::{
 use crate::{
     assess::{coverage::Coverages, input::Assessment},
     inventory::is_undeclared,
-    source::PossibleLock,
 };
 
 /// Up to this number of locks, their timelines start expanded.

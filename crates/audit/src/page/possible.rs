@@ -1,9 +1,9 @@
 //! Renders the possible locks in source code.
 
+use fencedlock_source::PossibleLock;
 use maud::{Markup, html};
 
 use super::html::isolated;
-use crate::source::PossibleLock;
 
 pub(super) fn render(locks: &[PossibleLock]) -> Markup {
     html! {

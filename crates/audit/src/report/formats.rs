@@ -105,8 +105,8 @@ mod tests {
         manifests::Exclude,
         report::counts::{FindingCounts, unexcused},
         scan::{files, files::ReadOptions, render::RenderOptions},
-        source::Patterns,
     };
+    use fencedlock_source::Patterns;
 
     /// An assessment with locks, unreadable files, findings of every severity, and suppressed and baseline
     /// findings.

@@ -15,6 +15,7 @@ use fencedlock_core::{
     api::{Coverage, Fenced, LockClass, Verdict},
     util::schemas::TimeSchema,
 };
+use fencedlock_source::{Fenceable, LockSite, PossibleKind, PossibleLock};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -28,7 +29,6 @@ use crate::{
         verdicts::{Assessment, EvaluatedLock},
     },
     inventory::{DetectedLock, LockMechanism, UndeclaredLock, is_release},
-    source::{Fenceable, LockSite, PossibleKind, PossibleLock},
 };
 
 /// The version of the report format.

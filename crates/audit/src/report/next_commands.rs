@@ -2,6 +2,7 @@
 
 use fencedlock_catalog::findings::{Severity, catalogue, object::LocatedFinding};
 use fencedlock_core::util::text::shell_quoted;
+use fencedlock_source::{Fenceable, GuardedDatabase};
 
 use super::{counts::unexcused, undeclared::Listed, unread};
 use crate::{
@@ -9,7 +10,6 @@ use crate::{
     init_command::init_command,
     inventory::{LockMechanism, is_undeclared},
     next_step,
-    source::{Fenceable, GuardedDatabase},
 };
 
 const MAX_COMMANDS: usize = 3;

@@ -1,7 +1,8 @@
 //! The table of the possible locks.
 
+use fencedlock_source::{PossibleKind, PossibleLock};
+
 use super::columns::{self, Column, with_others};
-use crate::source::{PossibleKind, PossibleLock};
 
 const COLUMNS: [Column; 4] = [
     Column::required("POSSIBLE LOCK"),

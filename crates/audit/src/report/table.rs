@@ -543,8 +543,8 @@ mod tests {
             files::{self, ReadOptions},
             render::RenderOptions,
         },
-        source::Patterns,
     };
+    use fencedlock_source::Patterns;
 
     const EXPIRING: &str =
         "import redis\n\ndef moor():\n    with cache.lock('berth', timeout=30):\n        pass\n";

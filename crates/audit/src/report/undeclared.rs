@@ -16,6 +16,7 @@ use fencedlock_core::{
     api::TokenKind,
     util::text::{and_more, plural},
 };
+use fencedlock_source::Fenceable;
 
 use super::{
     columns::{self, Column, with_others},
@@ -24,7 +25,6 @@ use super::{
 use crate::{
     assess::{coverage::Coverages, survey::Survey, verdicts::Assessment},
     inventory::{UndeclaredLock, is_undeclared},
-    source::Fenceable,
 };
 
 /// An undeclared lock in the report.

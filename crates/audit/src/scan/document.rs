@@ -10,6 +10,7 @@ use fencedlock_core::{
     api::GROUP,
     util::{digest, text::is_dns_label},
 };
+use fencedlock_source::{DependencyFile, FileScan, SiteDeclaration, files};
 use serde_json::Value;
 
 use super::unrendered;
@@ -22,7 +23,6 @@ use crate::{
     inventory::Release,
     manifests,
     manifests::{Chunk, ChunkContent, ParseProblem, Parsed},
-    source::{DependencyFile, FileScan, SiteDeclaration, files},
 };
 
 /// A directory that Flux or Argo CD deploys to a namespace.

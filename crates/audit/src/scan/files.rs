@@ -10,6 +10,7 @@ use std::{
 };
 
 use fencedlock_catalog::findings::Severity;
+use fencedlock_source::{DependencyFile, FileScan, Patterns, SiteDeclaration};
 
 use super::{
     document::Extracted,
@@ -25,8 +26,6 @@ use crate::{
     },
     manifests,
     manifests::{Chunk, ChunkContent, Exclude, KUSTOMIZATION_FILES, Selection, chunk::FileOrigin},
-    source,
-    source::{DependencyFile, FileScan, Patterns, SiteDeclaration},
 };
 
 /// The settings for reading files.
@@ -105,7 +104,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     survey.read.source_files = scans.len();
 
     if let Some(patterns) = options.patterns {
-        let locks = source::resolve(&scans, &dependencies, patterns);
+        let locks = fencedlock_source::resolve(&scans, &dependencies, patterns);
         survey.sites = locks.sites;
         survey.internals = locks.internals;
         survey.possible = locks.possible;

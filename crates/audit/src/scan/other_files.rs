@@ -2,6 +2,8 @@
 
 use std::{fs::File, io::Read, path::Path};
 
+use fencedlock_source::{DependencyFile, FileScan, Patterns, SourceKind, files};
+
 use super::{
     document::{Extracted, looks_like_a_manifest},
     unrendered,
@@ -9,8 +11,6 @@ use super::{
 use crate::{
     assess::survey::UnreadKind,
     manifests::{Chunk, chunk::FileOrigin, limits},
-    source,
-    source::{DependencyFile, FileScan, Patterns, SourceKind, files},
 };
 
 /// The maximum size of a source file. Only that much of a template is inspected.
@@ -71,13 +71,13 @@ fn is_subchart(path: &Path) -> bool {
 
 pub(super) fn is_template_or_source(path: &Path, origin: FileOrigin) -> bool {
     is_template(path, origin)
-        || source::classify(path).is_some()
+        || fencedlock_source::classify(path).is_some()
         || !origin.is_explicit && is_own_dependency_file(path)
 }
 
 /// Whether a file lists the dependencies of the project itself.
 pub(super) fn is_own_dependency_file(path: &Path) -> bool {
-    source::is_dependency_file(path) && !files::is_vendored(path)
+    fencedlock_source::is_dependency_file(path) && !files::is_vendored(path)
 }
 
 /// Whether Terraform code installs a chart or creates Kubernetes objects.
@@ -158,8 +158,8 @@ fn search(
         return unread(limits::too_large("source file", MAX_BYTES));
     }
 
-    let text = source::decode(text);
-    if source::is_minified(language, &text) {
+    let text = fencedlock_source::decode(text);
+    if fencedlock_source::is_minified(language, &text) {
         unread("it is minified: audit the source code that it was built from".to_owned())
     } else if !chunk.origin.is_explicit && files::is_test(path, language, &text) {
         Err((
@@ -167,6 +167,11 @@ fn search(
             "it is a test: to search it, pass its path".to_owned(),
         ))
     } else {
-        Ok(source::scan(patterns, language, &chunk.file, text))
+        Ok(fencedlock_source::scan(
+            patterns,
+            language,
+            &chunk.file,
+            text,
+        ))
     }
 }

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 
 use fencedlock_catalog::findings::object::SourceLocation;
+use fencedlock_source::Fenceable;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
@@ -9,7 +10,6 @@ use crate::{
         coverage::Coverages, input::AuditInput, lookup::AuditOptions, read, verdicts::Assessment,
     },
     inventory::{DetectedLock, LockMechanism, UndeclaredLock, scaffold},
-    source::Fenceable,
 };
 
 fn manifests(detected: &[DetectedLock]) -> String {

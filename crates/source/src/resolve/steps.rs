@@ -1,7 +1,7 @@
 //! Runs the steps of resolution in order.
 
 use super::{matches::all_matches, resolver::Resolver};
-use crate::source::{
+use crate::{
     clients::ProjectClients, codebase::Codebase, dependencies::DependencyFile, patterns::Patterns,
     possible, scan::FileScan, site::SourceLocks,
 };

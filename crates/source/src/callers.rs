@@ -45,7 +45,11 @@ fn type_name(name: &str) -> String {
 }
 
 impl Helper {
-    /// With `only_nearby`, it searches only its own file, or only its type if that file has many of its namesakes.
+    /// Finds the calls of this helper.
+    ///
+    /// `only_nearby` bounds the work in a project where many helpers have the same name: only the helper's own file is
+    /// searched. If even that file defines the name more than [`MAX_NAMESAKES`] times, only calls from the helper's
+    /// own type count.
     pub(super) fn callers(&self, codebase: &Codebase<'_>, only_nearby: bool) -> Vec<Caller> {
         let files: Vec<FileId> = if only_nearby {
             vec![self.file]

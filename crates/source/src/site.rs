@@ -82,7 +82,7 @@ pub struct LockSite {
     /// The call inside the helper that names the lock, if the site does not.
     pub origin: Option<CallReference>,
     /// The helper around the call, if its callers choose the lock and none was found.
-    pub(crate) helper_without_callers: Option<String>,
+    pub helper_without_callers: Option<String>,
     /// The FencedLock that declares the site.
     pub declared_by: Option<ObjectId>,
     /// The suppressions in the comments at the call and in its helpers, and findings for the invalid ones.
@@ -96,7 +96,7 @@ impl LockSite {
     }
 
     /// The identity as the table shows it: the name with its variables, or `@` and the function.
-    pub(crate) fn title(&self) -> &str {
+    pub fn title(&self) -> &str {
         let function = || self.id.find('@').map_or(&*self.id, |at| &self.id[at..]);
         self.name
             .as_deref()
@@ -109,7 +109,7 @@ impl LockSite {
     }
 
     /// The steps that fence the lock, if it is critical.
-    pub(crate) fn how_to_fence(&self) -> String {
+    pub fn how_to_fence(&self) -> String {
         self.fenceable().advice(self.api.token)
     }
 
@@ -141,7 +141,7 @@ impl LockSite {
     }
 
     /// The finding for a lock that excludes nobody, declared or not.
-    pub(crate) fn fault_finding(&self) -> Option<AuditFinding> {
+    pub fn fault_finding(&self) -> Option<AuditFinding> {
         let message = format!(
             "{}, which excludes nobody, because {}",
             self.action(),

@@ -3,7 +3,7 @@
 use fencedlock_catalog::findings::object::{LocatedFinding, ObjectId, SourceLocation};
 
 use super::resolver::Resolver;
-use crate::source::{codebase::FileId, identity, names, patterns::Patterns, scan::Match};
+use crate::{codebase::FileId, identity, names, patterns::Patterns, scan::Match};
 
 impl Resolver<'_> {
     /// Whether `notLocks` names a call. A guess can also be named by the function around it.

@@ -176,7 +176,7 @@ pub struct Patterns {
     /// The calls, functions and dependencies that the project has dismissed.
     pub(super) not_locks: Vec<String>,
     /// The file that has the wrappers and dismissals.
-    pub(crate) settings_file: Arc<str>,
+    pub settings_file: Arc<str>,
     by_language: [OnceLock<LanguagePatterns>; Language::COUNT],
 }
 

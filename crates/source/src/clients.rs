@@ -275,7 +275,7 @@ impl ProjectClients {
         )
     }
 
-    pub(crate) fn all(&self) -> StoreClients {
+    pub fn all(&self) -> StoreClients {
         self.0
             .values()
             .copied()
@@ -286,7 +286,7 @@ impl ProjectClients {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::source::GuardedDatabase;
+    use crate::GuardedDatabase;
 
     fn database(language: Language, files: &[(&str, &str)]) -> Option<GuardedDatabase> {
         let files: Vec<_> = files

@@ -614,7 +614,7 @@ fn starts_with(function: &str, verbs: &[&str]) -> bool {
 mod tests {
     use std::path::Path;
 
-    use crate::source::{Patterns, SourceKind, classify, decode, resolve, scan};
+    use crate::{Patterns, SourceKind, classify, decode, resolve, scan};
 
     fn possible(patterns: &Patterns, file: &str, code: &str) -> Vec<String> {
         let Some(SourceKind::Supported(language)) = classify(Path::new(file)) else {

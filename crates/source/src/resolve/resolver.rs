@@ -6,7 +6,7 @@ use std::{
     sync::LazyLock,
 };
 
-use crate::source::{
+use crate::{
     api::LockApi,
     call::{Call, CallId, Certainty, Role},
     codebase::{Codebase, FileId},

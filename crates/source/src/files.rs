@@ -167,7 +167,7 @@ fn directories(path: &Path) -> impl Iterator<Item = &Path> {
 }
 
 /// Whether a file is in a folder that by convention holds only tests. `ab-test` is none.
-pub(crate) fn is_in_test_directory(path: &Path) -> bool {
+pub fn is_in_test_directory(path: &Path) -> bool {
     directories(path).any(|directory| {
         let name = directory.file_name().unwrap_or_default().to_string_lossy();
         let is_source_set = name.ends_with("Test")
@@ -185,7 +185,7 @@ pub(crate) fn is_in_test_directory(path: &Path) -> bool {
     })
 }
 
-pub(crate) fn is_vendored(path: &Path) -> bool {
+pub fn is_vendored(path: &Path) -> bool {
     let is_known = |name: &std::ffi::OsStr| {
         VENDOR_DIRECTORIES
             .iter()
@@ -196,7 +196,7 @@ pub(crate) fn is_vendored(path: &Path) -> bool {
 
 /// Whether a file outside the folders of tests is a test: it imports a test framework, or it is named like a test
 /// and has tests or mocks. `SpeedTest.java` can be an application's own code.
-pub(crate) fn is_test(path: &Path, language: Language, text: &[u8]) -> bool {
+pub fn is_test(path: &Path, language: Language, text: &[u8]) -> bool {
     static FRAMEWORK: LazyRegex = LazyLock::new(|| {
         compile(concat!(
             r"^(?:(?:import|from) (?:pytest|unittest|django\.test)(?:\s|$)|import (?:static )?(?:org\.(?:junit|testng|mockito)|io\.kotest|kotlin\.test)\b",

@@ -51,7 +51,7 @@ impl std::fmt::Debug for FileScan {
 }
 
 /// Converts UTF-16 to UTF-8, and carriage returns that end a line by themselves to newlines.
-pub(crate) fn decode(mut text: Vec<u8>) -> Vec<u8> {
+pub fn decode(mut text: Vec<u8>) -> Vec<u8> {
     if let [first @ (0xff | 0xfe), 0xff | 0xfe, rest @ ..] = &text[..] {
         let unit = if *first == 0xff {
             u16::from_le_bytes
@@ -73,7 +73,7 @@ pub(crate) fn decode(mut text: Vec<u8>) -> Vec<u8> {
 }
 
 /// Whether a file is bundled JavaScript, which has no lines or names to report.
-pub(crate) fn is_minified(language: Language, text: &[u8]) -> bool {
+pub fn is_minified(language: Language, text: &[u8]) -> bool {
     language.family() == Language::JavaScript
         && text.len() > 16 << 10
         && text.len() > 500 * memchr::memchr_iter(b'\n', text).count()

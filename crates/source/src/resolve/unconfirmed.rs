@@ -3,7 +3,7 @@
 use fencedlock_catalog::findings::object::SourceLocation;
 
 use super::{configuration::qualified, resolver::Resolver};
-use crate::source::{
+use crate::{
     codebase::FileId,
     helpers::Helper,
     name::Evaluator,

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use fencedlock_catalog::systems::Risk;
 
 use super::resolver::Resolver;
-use crate::source::{
+use crate::{
     call::{Call, Certainty},
     codebase::{Codebase, FileId},
     helpers::CallKind,

@@ -69,7 +69,7 @@ impl StoreClients {
     }
 
     /// The advice for the receivers that cannot compare epochs, if the code uses any.
-    pub(crate) fn external_advice(self) -> Option<&'static str> {
+    pub fn external_advice(self) -> Option<&'static str> {
         self.has(Client::External).then_some(
             "Mail, queues and APIs cannot refuse a former owner: send an idempotency key, or see fencedlock ledger --help",
         )

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use fencedlock_catalog::systems::{Argument, Risk};
 
 use super::resolver::Resolver;
-use crate::source::{
+use crate::{
     call::{Call, CallId, Certainty, MAX_DEPTH, Role, chain},
     callers::{CallEvidence, Caller, MAX_NAMESAKES},
     helpers::{CallKind, Helper, Usage},

@@ -95,13 +95,13 @@ fn format_of(path: &Path) -> Option<usize> {
 }
 
 /// Whether a file lists the dependencies of a program.
-pub(crate) fn is_dependency_file(path: &Path) -> bool {
+pub fn is_dependency_file(path: &Path) -> bool {
     format_of(path).is_some()
 }
 
 impl DependencyFile {
     /// Returns `None` for any other file. The text starts at `first_line`.
-    pub(crate) fn read(name: &Arc<str>, text: &[u8], first_line: u32) -> Option<Self> {
+    pub fn read(name: &Arc<str>, text: &[u8], first_line: u32) -> Option<Self> {
         static COMPILED: [OnceLock<Option<Regex>>; FORMATS.len()] =
             [const { OnceLock::new() }; FORMATS.len()];
 

@@ -1,6 +1,6 @@
 //! Finds the places where source code takes a distributed lock. Performs no I/O.
 //!
-//! [`scan`](scan::scan) matches one file against the patterns in `systems/catalog/`, and collects its `mentions`
+//! [`scan`](scan::scan) matches one file against the patterns of the catalog, and collects its `mentions`
 //! of locks. [`resolve()`] then works on the whole `codebase`: it replaces the matches inside the project's `helpers`
 //! by their `callers`, and derives each lock's `name` as a `template`. `aspects` finds the annotations that stand
 //! for a helper, and `scripts` the calls that run a Lua script. The mentions that remain are `possible` locks.
@@ -21,7 +21,7 @@ mod clients;
 mod codebase;
 mod declarations;
 mod dependencies;
-pub(crate) mod entries;
+pub mod entries;
 mod expiry;
 mod faults;
 mod fencing;
@@ -50,14 +50,14 @@ mod tests;
 
 pub use clients::{ProjectClients, StoreClients};
 pub use dependencies::DependencyFile;
-pub(crate) use dependencies::is_dependency_file;
+pub use dependencies::is_dependency_file;
 pub use entries::SiteDeclaration;
 pub use fencing::{Fenceable, GuardedDatabase};
 pub use files::{SourceKind, classify};
 pub use patterns::Patterns;
-pub(crate) use patterns::Wrapper;
+pub use patterns::Wrapper;
 pub use possible::{PossibleKind, PossibleLock, PossibleSite};
 pub use resolve::resolve;
 pub use scan::scan;
-pub(crate) use scan::{FileScan, decode, is_minified};
+pub use scan::{FileScan, decode, is_minified};
 pub use site::{CallReference, LockSite};

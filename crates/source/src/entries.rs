@@ -20,10 +20,10 @@ use super::{
 };
 
 /// The identities of the locks that an entry matches.
-pub(crate) type Matches<'a> = BTreeSet<&'a str>;
+pub type Matches<'a> = BTreeSet<&'a str>;
 
 /// The locks of a repository, by each entry that can name them.
-pub(crate) struct LockIndex<'a> {
+pub struct LockIndex<'a> {
     identities: HashSet<&'a str>,
     /// Identities that a lock had before a similar one was added, or will have afterwards.
     aliases: HashMap<String, Matches<'a>>,
@@ -32,7 +32,7 @@ pub(crate) struct LockIndex<'a> {
 }
 
 impl<'a> LockIndex<'a> {
-    pub(crate) fn new(sites: &'a [LockSite]) -> Self {
+    pub fn new(sites: &'a [LockSite]) -> Self {
         let mut index = Self {
             identities: HashSet::new(),
             aliases: HashMap::new(),
@@ -67,7 +67,7 @@ impl<'a> LockIndex<'a> {
     }
 
     /// The locks that have or had this identity.
-    pub(crate) fn by_identity(&self, entry: &str) -> Matches<'a> {
+    pub fn by_identity(&self, entry: &str) -> Matches<'a> {
         match self.identities.get(entry) {
             Some(identity) => [*identity].into(),
             None => self.aliases.get(entry).cloned().unwrap_or_default(),
@@ -75,7 +75,7 @@ impl<'a> LockIndex<'a> {
     }
 
     /// The locks that are left in the function of a numbered identity, if it has fewer now and their numbers changed.
-    pub(crate) fn after_removal(&self, entry: &str) -> Option<&Matches<'a>> {
+    pub fn after_removal(&self, entry: &str) -> Option<&Matches<'a>> {
         let (function, total) = identity::split_numbered(entry)?;
         self.aliases.get(function).filter(|left| left.len() < total)
     }
@@ -110,7 +110,10 @@ impl<'a> LockIndex<'a> {
     }
 }
 
-/// The identities that a site can have with a subject.
+/// Every spelling of a site's identity that a stored entry may use, if `subject` identifies the site.
+///
+/// A name is spelled in full, shortened, or without the names of its variables. A function is spelled alone, or with
+/// any trailing part of its file's path, because an identity has only as much of the path as tells it from others.
 fn aliases(site: &LockSite, subject: &Subject) -> Vec<String> {
     let store = &site.api.store;
     match subject {
@@ -130,7 +133,7 @@ fn aliases(site: &LockSite, subject: &Subject) -> Vec<String> {
 }
 
 /// Reports an entry that matches several locks. `fix` says where their identities go.
-pub(crate) fn ambiguous(entry: &str, locks: &Matches<'_>, fix: &str) -> AuditFinding {
+pub fn ambiguous(entry: &str, locks: &Matches<'_>, fix: &str) -> AuditFinding {
     const MAX_LISTED: usize = 50;
     let listed: Vec<_> = locks.iter().copied().take(MAX_LISTED).collect();
     let message = format!(
@@ -170,7 +173,7 @@ impl SiteDeclaration {
     }
 
     /// Gives each site the first of `declarations` that declares its lock, and reports the ambiguous entries.
-    pub(crate) fn apply(declarations: &[Self], sites: &mut [LockSite]) -> Vec<LocatedFinding> {
+    pub fn apply(declarations: &[Self], sites: &mut [LockSite]) -> Vec<LocatedFinding> {
         if declarations.is_empty() || sites.is_empty() {
             return Vec::new();
         }

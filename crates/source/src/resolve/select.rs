@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::resolver::Resolver;
-use crate::source::{
+use crate::{
     call::{Call, CallId, Role, chain, reached},
     clients::ProjectClients,
     codebase::FileId,
