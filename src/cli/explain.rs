@@ -8,6 +8,7 @@ use fencedlock_catalog::findings::{
     glossary::{Entry, Kind},
 };
 use fencedlock_core::util::text::shorten;
+use textwrap::{Options, WordSeparator, WordSplitter, core::Word};
 
 use super::failure::Failure;
 
@@ -109,23 +110,23 @@ fn wrap(paragraph: &str) -> String {
     } else {
         ""
     };
+
+    let options = Options::new(WIDTH)
+        .subsequent_indent(indent)
+        .word_separator(WordSeparator::Custom(words))
+        .word_splitter(WordSplitter::NoHyphenation)
+        .break_words(false);
+    textwrap::fill(paragraph, options)
+}
+
+/// Splits a line at the spaces outside backticks.
+fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
     let mut is_quoted = false;
-    let words = paragraph.split(|c| {
+    let words = line.split_inclusive(move |c| {
         is_quoted ^= c == '`';
         c == ' ' && !is_quoted
     });
-
-    let mut lines: Vec<String> = Vec::new();
-    for word in words {
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + word.chars().count() < WIDTH => {
-                line.extend([" ", word]);
-            }
-            Some(_) => lines.push([indent, word].concat()),
-            None => lines.push(word.to_owned()),
-        }
-    }
-    lines.join("\n")
+    Box::new(words.map(Word::from))
 }
 
 #[cfg(test)]

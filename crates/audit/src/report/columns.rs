@@ -132,11 +132,9 @@ fn widths(columns: &[Column], rows: &[Vec<String>]) -> Vec<usize> {
         .collect()
 }
 
-/// The columns that a text takes in a terminal, at most.
+/// The columns that a text takes in a terminal.
 fn width(text: &str) -> usize {
-    text.chars()
-        .map(|c| if c < '\u{1100}' || c == '…' { 1 } else { 2 })
-        .sum()
+    textwrap::core::display_width(text)
 }
 
 /// The first of several places: `FILE:LINE (+2)`.
@@ -151,25 +149,15 @@ pub(super) fn with_others(first: &str, others: usize) -> String {
 /// Indents a message and wraps it at spaces.
 pub(super) fn wrap(message: &str, width: Option<usize>) -> String {
     let Some(width) = width.filter(|width| *width >= 20) else {
-        return format!("  {message}");
+        return format!("{INDENT}{message}");
     };
 
-    let mut text = String::from("  ");
-    let mut column = 2;
-    for word in message.split(' ') {
-        let length = word.chars().count();
-        if column > 2 && column + 1 + length > width {
-            text.push_str("\n  ");
-            column = 2;
-        } else if column > 2 {
-            text.push(' ');
-            column += 1;
-        }
-        text.push_str(word);
-        column += length;
-    }
-
-    text
+    let options = textwrap::Options::new(width)
+        .initial_indent(INDENT)
+        .subsequent_indent(INDENT)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation)
+        .break_words(false);
+    textwrap::fill(message, options)
 }
 
 #[cfg(test)]
@@ -236,6 +224,17 @@ mod tests {
             assert!(text.lines().all(|line| line.len() <= terminal), "{text}");
             assert!(text.contains(ROW[0]) && text.contains(ROW[4]), "{text}");
         }
+    }
+
+    #[test]
+    fn a_message_is_wrapped_only_at_spaces() {
+        let message = "pass it --write-baseline and deploy/overlays/production.yaml too";
+
+        assert_eq!(wrap(message, None), format!("  {message}"));
+        assert_eq!(
+            wrap(message, Some(22)),
+            "  pass it\n  --write-baseline and\n  deploy/overlays/production.yaml\n  too"
+        );
     }
 
     #[test]
