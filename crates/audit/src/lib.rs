@@ -9,6 +9,7 @@
 
 pub mod assess;
 pub mod baseline;
+mod encoding;
 pub mod init_command;
 pub mod inventory;
 pub mod manifests;

@@ -59,5 +59,5 @@ pub use patterns::Wrapper;
 pub use possible::{PossibleKind, PossibleLock, PossibleSite};
 pub use resolve::resolve;
 pub use scan::scan;
-pub use scan::{FileScan, decode, is_minified};
+pub use scan::{FileScan, is_minified, with_newlines};
 pub use site::{CallReference, LockSite};

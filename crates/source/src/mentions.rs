@@ -614,14 +614,19 @@ fn starts_with(function: &str, verbs: &[&str]) -> bool {
 mod tests {
     use std::path::Path;
 
-    use crate::{Patterns, SourceKind, classify, decode, resolve, scan};
+    use crate::{Patterns, SourceKind, classify, resolve, scan, with_newlines};
 
     fn possible(patterns: &Patterns, file: &str, code: &str) -> Vec<String> {
         let Some(SourceKind::Supported(language)) = classify(Path::new(file)) else {
             panic!("{file} is not supported");
         };
 
-        let files = [scan(patterns, language, &file.into(), decode(code.into()))];
+        let files = [scan(
+            patterns,
+            language,
+            &file.into(),
+            with_newlines(code.into()),
+        )];
         let found = resolve(&files, &[], patterns).possible;
         found.into_iter().map(|lock| lock.name).collect()
     }

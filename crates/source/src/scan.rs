@@ -50,18 +50,8 @@ impl std::fmt::Debug for FileScan {
     }
 }
 
-/// Converts UTF-16 to UTF-8, and carriage returns that end a line by themselves to newlines.
-pub fn decode(mut text: Vec<u8>) -> Vec<u8> {
-    if let [first @ (0xff | 0xfe), 0xff | 0xfe, rest @ ..] = &text[..] {
-        let unit = if *first == 0xff {
-            u16::from_le_bytes
-        } else {
-            u16::from_be_bytes
-        };
-        let units: Vec<_> = rest.as_chunks().0.iter().copied().map(unit).collect();
-        text = String::from_utf16_lossy(&units).into_bytes();
-    }
-
+/// Converts each carriage return that ends a line by itself to a newline.
+pub fn with_newlines(mut text: Vec<u8>) -> Vec<u8> {
     let lone: Vec<_> = memchr::memchr_iter(b'\r', &text)
         .filter(|at| text.get(at + 1) != Some(&b'\n'))
         .collect();

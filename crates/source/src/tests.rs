@@ -6,16 +6,19 @@ use proptest::prelude::*;
 
 use super::{
     DependencyFile, LockSite, Patterns, ProjectClients, SourceKind, callers::MAX_NAMESAKES,
-    classify, decode, resolve, scan,
+    classify, resolve, scan, with_newlines,
 };
 
 fn sites(files: &[(&str, &str)]) -> Vec<LockSite> {
     static PATTERNS: std::sync::LazyLock<Patterns> =
         std::sync::LazyLock::new(|| Patterns::new(&[]));
     let scan = |(file, code): &(&str, &str)| match classify(Path::new(file)) {
-        Some(SourceKind::Supported(language)) => {
-            scan(&PATTERNS, language, &(*file).into(), decode((*code).into()))
-        }
+        Some(SourceKind::Supported(language)) => scan(
+            &PATTERNS,
+            language,
+            &(*file).into(),
+            with_newlines((*code).into()),
+        ),
         other => panic!("{file}: {other:?}"),
     };
     resolve(&files.iter().map(scan).collect::<Vec<_>>(), &[], &PATTERNS).sites

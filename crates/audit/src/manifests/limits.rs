@@ -4,7 +4,7 @@ use fencedlock_core::util::yaml::{ALIAS_NODES, DEPTH, NODES};
 
 /// The maximum size of a manifest file. Standard input is streamed and has no such limit.
 pub(super) const FILE_BYTES: u64 = 256 << 20;
-/// The maximum size of a document, and of a UTF-16 file. The items of a List count separately.
+/// The maximum size of a document. The items of a List count separately.
 pub(crate) const DOCUMENT_BYTES: usize = 32 << 20;
 /// Describes an exceeded size limit.
 pub(crate) fn too_large(what: &str, bytes: u64) -> String {

@@ -15,6 +15,7 @@ use serde_json::{Value, value::RawValue};
 use serde_saphyr::{DuplicateKeyPolicy, Spanned, budget::BudgetBreach};
 
 use super::limits;
+use crate::encoding::EncodingError;
 
 /// One result of parsing a document.
 #[derive(Debug)]
@@ -58,15 +59,19 @@ struct RawItems<'a> {
 
 /// Parses a document, and expands a List into its items. `start` is the document's first line in the file.
 pub fn parse(bytes: &[u8], start: u32) -> Vec<Parsed> {
+    let undecodable = |at: usize, cause: EncodingError| {
+        let line = start.saturating_add(count_lines(&bytes[..at]));
+        vec![Parsed::Problem(
+            line,
+            ParseProblem::Unreadable(cause.to_string()),
+        )]
+    };
+    if let Some(at) = memchr::memchr(0, bytes) {
+        return undecodable(at, EncodingError::ZeroBytes);
+    }
     let text = match std::str::from_utf8(bytes) {
         Ok(text) => text,
-        Err(error) => {
-            let line = start + count_lines(&bytes[..error.valid_up_to()]);
-            return vec![Parsed::Problem(
-                line,
-                ParseProblem::Unreadable("the text is not UTF-8".into()),
-            )];
-        }
+        Err(error) => return undecodable(error.valid_up_to(), EncodingError::NotUtf8),
     };
 
     let is_content = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('#');

@@ -4,7 +4,7 @@
 //! than [`LIST_SPLIT_BYTES`] is split between its items.
 
 use std::{
-    io::{self, BufRead, Read},
+    io::{self, BufRead, BufReader, Read},
     sync::Arc,
 };
 
@@ -18,6 +18,7 @@ use super::{
     parse::count_lines,
     pool::ChunkSender,
 };
+use crate::encoding;
 
 /// The size in bytes at which a List is split. YAML anchors do not resolve across a split.
 const LIST_SPLIT_BYTES: usize = if cfg!(fuzzing) { 128 } else { 4 << 20 };
@@ -47,17 +48,12 @@ struct Splitter<'a> {
 
 /// Splits a UTF-8 or UTF-16 file into chunks and sends them.
 pub(super) fn split(
-    mut input: impl BufRead,
+    input: impl Read,
     file: &Arc<str>,
     origin: FileOrigin,
     sender: &mut ChunkSender,
 ) -> Result<(), ManifestError> {
-    let failed = |source| ManifestError::Io {
-        path: file.to_string(),
-        source,
-    };
-
-    let mut splitter = Splitter {
+    let splitter = Splitter {
         file,
         origin,
         sender,
@@ -71,46 +67,11 @@ pub(super) fn split(
         is_oversized: false,
     };
 
-    let mut byte_order_mark = Vec::new();
-    input
-        .by_ref()
-        .take(2)
-        .read_to_end(&mut byte_order_mark)
-        .map_err(failed)?;
-    let unit = match byte_order_mark.as_slice() {
-        [0xff, 0xfe] => u16::from_le_bytes,
-        [0xfe, 0xff] => u16::from_be_bytes,
-        _ => {
-            return split_utf8(io::Cursor::new(byte_order_mark).chain(input), splitter)
-                .map_err(failed);
-        }
-    };
-
-    // UTF-16, as PowerShell writes it.
-    let mut wide = Vec::new();
-    input
-        .take(limits::DOCUMENT_BYTES as u64 + 1)
-        .read_to_end(&mut wide)
-        .map_err(failed)?;
-
-    if wide.len() > limits::DOCUMENT_BYTES {
-        let head = wide
-            .into_iter()
-            .filter(|byte| *byte != 0)
-            .take(HEAD_BYTES)
-            .collect();
-        let message = limits::too_large("UTF-16 file", limits::DOCUMENT_BYTES as u64);
-        splitter.send_chunk(ChunkContent::TooLarge(head, message));
-        return Ok(());
-    }
-
-    let units: Vec<u16> = wide
-        .as_chunks()
-        .0
-        .iter()
-        .map(|bytes| unit(*bytes))
-        .collect();
-    split_utf8(String::from_utf16_lossy(&units).as_bytes(), splitter).map_err(failed)
+    let text = BufReader::with_capacity(64 << 10, encoding::to_utf8(input));
+    split_utf8(text, splitter).map_err(|source| ManifestError::Io {
+        path: file.to_string(),
+        source,
+    })
 }
 
 fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result<()> {
@@ -129,18 +90,12 @@ fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result
             return Ok(());
         }
 
-        let is_first = splitter.line == 1 && begins;
-        let bytes = if is_first {
-            part.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&part)
-        } else {
-            &part
-        };
         let ends = part.ends_with(b"\n");
 
         if begins {
-            splitter.begin_line(bytes);
+            splitter.begin_line(&part);
         } else {
-            splitter.text.extend_from_slice(bytes);
+            splitter.text.extend_from_slice(&part);
         }
 
         splitter.split_or_discard();

@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeSet, VecDeque},
     ffi::OsStr,
     fs::{self, File},
-    io::{self, BufReader, Read},
+    io::{self, Read},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -21,6 +21,7 @@ use super::{
     pool::{self, ChunkSender},
     split::split,
 };
+use crate::encoding;
 
 /// The file names that kustomize accepts for a kustomization.
 pub(crate) const KUSTOMIZATION_FILES: [&str; 3] =
@@ -182,16 +183,11 @@ fn read_file(
 
     let content = match opened {
         Ok((opened, size)) if size <= limits::FILE_BYTES => {
-            return split(
-                BufReader::with_capacity(64 * 1024, opened),
-                &name,
-                origin,
-                sender,
-            );
+            return split(opened, &name, origin, sender);
         }
         Ok((opened, _)) => {
             let mut head = Vec::new();
-            opened
+            encoding::to_utf8(opened)
                 .take(HEAD_BYTES as u64)
                 .read_to_end(&mut head)
                 .map_err(|error| failed(path, error))?;
@@ -548,7 +544,7 @@ fn is_script(file: &Path) -> bool {
     // Opening a FIFO would block, and reading it would consume its input.
     file.is_file()
         && File::open(file)
-            .and_then(|mut file| file.read_exact(&mut start))
+            .and_then(|file| encoding::to_utf8(file).read_exact(&mut start))
             .is_ok()
         && start == *b"#!"
 }
@@ -566,7 +562,11 @@ fn is_named_like_a_manifest(path: &Path) -> bool {
 fn patches_of(folder: &Path, file: &Path) -> Vec<PathBuf> {
     let mut text = String::new();
     // Errors are reported later, when the file is read as a manifest.
-    let read = File::open(file).and_then(|file| file.take(1 << 20).read_to_string(&mut text));
+    let read = File::open(file).and_then(|file| {
+        encoding::to_utf8(file)
+            .take(1 << 20)
+            .read_to_string(&mut text)
+    });
     let Some(value) = read.ok().and_then(|_| parse_value(&text)) else {
         return Vec::new();
     };

@@ -8,11 +8,14 @@ use super::error::ScanError;
 use crate::{
     assess::verdicts::Assessment,
     baseline::{Baseline, BaselineLock, Environments, StoredBaseline, VERSION},
+    encoding,
 };
 
 /// Reads a baseline and checks the version of its format.
 pub fn read(path: &Path) -> Result<(Baseline, StoredBaseline), ScanError> {
-    let text = fs::read_to_string(path).map_err(|error| failed(path, error))?;
+    let text = fs::read(path)
+        .and_then(|file| encoding::decode_string(&file))
+        .map_err(|error| failed(path, error))?;
     let stored: StoredBaseline =
         serde_json::from_str(&text).map_err(|error| failed(path, error))?;
     let baseline = Baseline {

@@ -62,7 +62,7 @@ impl AuditConfig {
             message: error.to_string(),
         };
 
-        let text = match fs::read_to_string(path) {
+        let text = match fs::read(path).and_then(|file| crate::encoding::decode_string(&file)) {
             Ok(text) => text,
             Err(error) if explicit.is_none() && error.kind() == io::ErrorKind::NotFound => {
                 return if Path::new(MISSPELLED_FILE).exists() {

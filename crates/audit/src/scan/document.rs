@@ -1,6 +1,6 @@
 //! Converts one document into the objects and findings that an audit needs.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{borrow::Cow, path::PathBuf, sync::Arc};
 
 use fencedlock_catalog::findings::{
     AuditFinding, Severity, catalogue as rule,
@@ -20,6 +20,7 @@ use crate::{
         read::AuditItem,
         survey::{Unread, UnreadKind},
     },
+    encoding::{self, EncodingError},
     inventory::Release,
     manifests,
     manifests::{Chunk, ChunkContent, ParseProblem, Parsed},
@@ -190,6 +191,10 @@ impl Extracted {
             mentions_fencedlock,
         } = *document;
 
+        if let Some(cause) = document.unreported_encoding_error() {
+            self.skip(chunk, UnreadKind::Document, cause.to_string());
+        }
+
         let is_patch = chunk.origin.is_patch;
         if is_patch && !mentions_fencedlock || !document.is_worth_parsing() {
             return;
@@ -246,6 +251,16 @@ impl Document<'_> {
             || ["kind", "patches", "helmCharts", "releases:"]
                 .iter()
                 .any(|word| self.has(word))
+    }
+
+    /// The reason why the text, or a part of it, cannot be read, unless parsing it leads to a finding.
+    fn unreported_encoding_error(&self) -> Option<EncodingError> {
+        if memchr::memchr(0, self.text).is_some() {
+            (!self.may_be_a_manifest()).then_some(EncodingError::ZeroBytes)
+        } else {
+            (encoding::has_replacement(self.text) && self.may_be_a_manifest())
+                .then_some(EncodingError::Replaced)
+        }
     }
 
     fn has(&self, word: &str) -> bool {
@@ -407,15 +422,17 @@ fn fingerprint(text: &[u8]) -> String {
     fingerprint
 }
 
-/// Whether the text mentions fencedlock's API group or kinds. Also detects the group in UTF-16 without a byte
-/// order mark, which the parser rejects.
+/// Whether the text mentions fencedlock's API group or kinds. Zero bytes are ignored, so that a declaration counts
+/// even in an encoding that the audit cannot read.
 fn mentions_fencedlock(text: &[u8]) -> bool {
-    const GROUP_UTF16: &[u8] = b"f\0e\0n\0c\0e\0d\0l\0o\0c\0k\0.\0d\0e\0v";
-    let has = |name| memchr::memmem::find(text, name).is_some();
+    let text: Cow<'_, [u8]> = match memchr::memchr(0, text) {
+        Some(_) => text.iter().copied().filter(|byte| *byte != 0).collect(),
+        None => text.into(),
+    };
+
     [GROUP.as_bytes(), b"FencedLock", b"WriteBoundary"]
         .into_iter()
-        .any(has)
-        || memchr::memchr(0, text).is_some() && has(GROUP_UTF16)
+        .any(|name| memchr::memmem::find(&text, name).is_some())
 }
 
 /// Whether a patch is also a complete FencedLock or WriteBoundary, which could be applied directly.

@@ -1,6 +1,10 @@
 //! Reads the files that are not manifests: source code, and the templates and packaged charts that the audit cannot render.
 
-use std::{fs::File, io::Read, path::Path};
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::Path,
+};
 
 use fencedlock_source::{DependencyFile, FileScan, Patterns, SourceKind, files};
 
@@ -10,6 +14,7 @@ use super::{
 };
 use crate::{
     assess::survey::UnreadKind,
+    encoding,
     manifests::{Chunk, chunk::FileOrigin, limits},
 };
 
@@ -104,23 +109,21 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
         return extracted;
     }
 
-    let mut text = Vec::new();
-    let loaded = File::open(path).and_then(|file| {
-        text.reserve(
-            usize::try_from(file.metadata()?.len().min(MAX_BYTES)).unwrap_or_default() + 1,
-        );
-        file.take(MAX_BYTES + 1).read_to_end(&mut text)
-    });
-
     let is_template = is_template(path, chunk.origin);
-    if let Err(error) = loaded {
-        let kind = if is_template {
-            UnreadKind::Template
-        } else {
-            UnreadKind::SourceFile
-        };
-        extracted.skip(chunk, kind, error.to_string());
-    } else if is_template {
+    let kind = if is_template {
+        UnreadKind::Template
+    } else {
+        UnreadKind::SourceFile
+    };
+    let (text, is_whole) = match load(path) {
+        Ok(loaded) => loaded,
+        Err(error) => {
+            extracted.skip(chunk, kind, error.to_string());
+            return extracted;
+        }
+    };
+
+    if is_template {
         if has_terraform_workload(&text) {
             extracted.report(chunk.file.clone(), 1, unrendered::terraform());
         } else if looks_like_a_manifest(&text) {
@@ -129,7 +132,7 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
     } else if let Some(dependencies) = DependencyFile::read(&chunk.file, &text, 1) {
         extracted.dependencies = Some(dependencies);
     } else if let Some((kind, patterns)) = files::kind_of_text(path, &text).zip(patterns) {
-        match search(chunk, path, kind, text, patterns) {
+        match search(chunk, path, kind, text, is_whole, patterns) {
             Ok(scan) => extracted.scan = Some(scan),
             Err((kind, reason)) => extracted.skip(chunk, kind, reason),
         }
@@ -138,12 +141,28 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
     extracted
 }
 
+/// Returns a file's text up to [`MAX_BYTES`], and whether that is all of it.
+fn load(path: &Path) -> io::Result<(Vec<u8>, bool)> {
+    let file = File::open(path)?;
+    let size = file.metadata()?.len();
+
+    let mut bytes =
+        Vec::with_capacity(usize::try_from(size.min(MAX_BYTES)).unwrap_or_default() + 1);
+    let mut rest = file.take(MAX_BYTES);
+    rest.read_to_end(&mut bytes)?;
+    let is_whole = rest.into_inner().read(&mut [0])? == 0;
+
+    let text = encoding::decode(&bytes).map_err(io::Error::other)?;
+    Ok((text, is_whole))
+}
+
 /// Searches a source file, or returns the reason why it is not read.
 fn search(
     chunk: &Chunk,
     path: &Path,
     kind: SourceKind,
     text: Vec<u8>,
+    is_whole: bool,
     patterns: &Patterns,
 ) -> Result<FileScan, (UnreadKind, String)> {
     let unread = |reason: String| Err((UnreadKind::SourceFile, reason));
@@ -154,11 +173,11 @@ fn search(
         }
     };
 
-    if text.len() as u64 > MAX_BYTES {
+    if !is_whole {
         return unread(limits::too_large("source file", MAX_BYTES));
     }
 
-    let text = fencedlock_source::decode(text);
+    let text = fencedlock_source::with_newlines(text);
     if fencedlock_source::is_minified(language, &text) {
         unread("it is minified: audit the source code that it was built from".to_owned())
     } else if !chunk.origin.is_explicit && files::is_test(path, language, &text) {
