@@ -26,7 +26,7 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     let text = match &args.name {
-        Some(name) => explain(name).map_err(Failure::Other)?,
+        Some(name) => explain(name)?,
         None => list(),
     };
     write!(io::stdout(), "{text}")?;
@@ -47,14 +47,16 @@ fn list() -> String {
     ) + "\n"
 }
 
-fn explain(name: &str) -> Result<String, String> {
+fn explain(name: &str) -> Result<String, Failure> {
     let entries = glossary::lookup(name);
     if entries.is_empty() {
         let next_step = match glossary::suggestions(name).as_slice() {
             [] => "List all names with: fencedlock explain".to_owned(),
             names => format!("Did you mean {}?", names.join(", ")),
         };
-        return Err(format!("there is no explanation for {name:?}. {next_step}"));
+        return Err(Failure::Other(format!(
+            "there is no explanation for {name:?}. {next_step}"
+        )));
     }
 
     Ok(entries.iter().map(render).collect::<Vec<_>>().join("\n"))
@@ -176,11 +178,13 @@ mod tests {
         assert!(
             explain("ProofExpird")
                 .unwrap_err()
+                .to_string()
                 .contains("Did you mean ProofExpired")
         );
         assert!(
             explain("teapot")
                 .unwrap_err()
+                .to_string()
                 .ends_with("fencedlock explain")
         );
     }

@@ -156,7 +156,11 @@ pub(super) async fn gather(
 
     let mut details = LockDetails::new(lock, boundaries, lease.map_err(RequestError::from));
     check_installation(&client, std::slice::from_mut(&mut details)).await;
-    details.trials = scan::trial::gather(&client, &details.lock, &details.boundaries).await;
+    let trials = scan::trial::gather(&client, &details.lock, &details.boundaries).await;
+    details.trials = trials
+        .into_iter()
+        .map(|(boundary, trial)| (boundary, trial.map_err(|error| error.to_string())))
+        .collect();
 
     let selector =
         ListParams::default().fields(&format!("regarding.name={name},regarding.kind=FencedLock"));

@@ -23,10 +23,15 @@ pub enum Format {
     Html,
 }
 
-impl FromStr for Format {
-    type Err = String;
+/// A name that is not that of a [`Format`].
+#[derive(Debug, thiserror::Error)]
+#[error("{0:?} is not one of table, json, sarif, junit, policyreport, html")]
+pub struct UnknownFormat(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Format {
+    type Err = UnknownFormat;
+
+    fn from_str(text: &str) -> Result<Self, UnknownFormat> {
         Ok(match text {
             "table" => Self::Table,
             "json" => Self::Json,
@@ -34,11 +39,7 @@ impl FromStr for Format {
             "junit" => Self::JUnit,
             "policyreport" => Self::PolicyReport,
             "html" => Self::Html,
-            other => {
-                return Err(format!(
-                    "{other:?} is not one of table, json, sarif, junit, policyreport, html"
-                ));
-            }
+            other => return Err(UnknownFormat(other.to_owned())),
         })
     }
 }

@@ -13,5 +13,5 @@ pub mod table;
 mod undeclared;
 mod unread;
 
-pub use formats::{AuditReport, Format};
+pub use formats::{AuditReport, Format, UnknownFormat};
 pub use table::TerminalStyle;

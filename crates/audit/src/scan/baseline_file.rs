@@ -1,10 +1,10 @@
 //! Reads and writes the baseline file.
 
-use std::{fmt::Display, fs, path::Path};
+use std::{fs, path::Path};
 
 use fencedlock_core::api::LockClass;
 
-use super::error::ScanError;
+use super::error::{BaselineError, ScanError};
 use crate::{
     assess::verdicts::Assessment,
     baseline::{Baseline, BaselineLock, Environments, StoredBaseline, VERSION},
@@ -24,11 +24,10 @@ pub fn read(path: &Path) -> Result<(Baseline, StoredBaseline), ScanError> {
     };
 
     if baseline.version != VERSION {
-        let message = format!(
-            "has version {}, but this binary supports version {VERSION}: regenerate it with --write-baseline",
-            baseline.version
-        );
-        return Err(failed(path, message));
+        return Err(failed(
+            path,
+            BaselineError::UnsupportedVersion(baseline.version),
+        ));
     }
 
     Ok((baseline, stored))
@@ -85,9 +84,9 @@ pub fn is_partial_audit(stored: &StoredBaseline, paths: &[String]) -> bool {
     !current.is_empty() && is_inside && !covers_all
 }
 
-fn failed(path: &Path, error: impl Display) -> ScanError {
+fn failed(path: &Path, error: impl Into<BaselineError>) -> ScanError {
     ScanError::Baseline {
         path: path.to_owned(),
-        message: error.to_string(),
+        cause: error.into(),
     }
 }

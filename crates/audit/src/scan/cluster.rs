@@ -29,7 +29,7 @@ use kube::{
 use serde_json::Value;
 
 use super::{
-    error::ScanError,
+    error::{ListError, ScanError},
     installation,
     orphans::{self, Existing},
 };
@@ -171,8 +171,10 @@ impl ClusterReader {
     async fn recorded_guards(&mut self) -> Vec<orphans::RecordEntry> {
         orphans::read(&self.client, self.namespace.as_deref())
             .await
-            .unwrap_or_else(|note| {
-                self.notes.push(note);
+            .unwrap_or_else(|cause| {
+                self.notes.push(format!(
+                    "guards that have lost their boundary or lock were not looked for: {cause}"
+                ));
                 Vec::new()
             })
     }
@@ -254,10 +256,10 @@ impl ClusterReader {
                 }
                 Err(kube::Error::Api(status)) if status.code == 404 => {
                     self.notes
-                        .push(self.list_error::<K>(&kube::Error::Api(status)));
+                        .push(self.list_error::<K>(kube::Error::Api(status)).to_string());
                     return Ok(Vec::new());
                 }
-                Err(error) => return Err(ScanError::List(self.list_error::<K>(&error))),
+                Err(error) => return Err(self.list_error::<K>(error).into()),
             };
 
             for object in page.items {
@@ -332,31 +334,29 @@ impl ClusterReader {
         }
     }
 
-    /// Formats the error of a failed list of `K`, with a suggested fix.
-    pub(crate) fn list_error<K: Resource<DynamicType = ()>>(&self, error: &kube::Error) -> String {
-        let plural = K::plural(&());
+    /// Classifies the error of a failed list of `K`.
+    pub(crate) fn list_error<K: Resource<DynamicType = ()>>(
+        &self,
+        error: kube::Error,
+    ) -> ListError {
+        let plural = K::plural(&()).into_owned();
         let scope = self.namespace.as_ref().map_or_else(
             || "in all namespaces".to_owned(),
             |namespace| format!("in namespace {namespace}"),
         );
 
         match error {
-            kube::Error::Api(status) if status.code == 404 => {
-                format!(
-                    "this cluster has no {plural}. Install the CRDs with the chart, or with fencedlock crds \
-                     | kubectl apply -f -"
-                )
-            }
-            kube::Error::Api(status) if status.code == 403 => {
-                format!(
-                    "{plural} cannot be listed {scope}: {}. The \"list\" permission on {plural} is required",
-                    status.message
-                )
-            }
-            error => format!(
-                "{plural} cannot be listed {scope}: {}",
-                apiserver::error_message(error)
-            ),
+            kube::Error::Api(status) if status.code == 404 => ListError::NotServed { plural },
+            kube::Error::Api(status) if status.code == 403 => ListError::Forbidden {
+                plural,
+                scope,
+                message: status.message,
+            },
+            error => ListError::Request {
+                plural,
+                scope,
+                cause: Box::new(error),
+            },
         }
     }
 }

@@ -9,7 +9,10 @@ use fencedlock_source::{Patterns, Wrapper};
 use k8s_openapi::jiff::SignedDuration;
 use serde::Deserialize;
 
-use super::{error::ScanError, render::ChartSettings};
+use super::{
+    error::{ConfigError, ScanError},
+    render::ChartSettings,
+};
 use crate::assess::verdicts::Assessment;
 
 /// The default configuration file.
@@ -57,27 +60,26 @@ impl AuditConfig {
     /// Reads the given file, or else the default file if it exists.
     pub fn read(explicit: Option<&Path>) -> Result<Self, ScanError> {
         let path = explicit.unwrap_or_else(|| Path::new(DEFAULT_FILE));
-        let failed = |error: &dyn std::fmt::Display| ScanError::Config {
+        let failed = |cause| ScanError::Config {
             path: path.to_owned(),
-            message: error.to_string(),
+            cause,
         };
 
         let text = match fs::read(path).and_then(|file| crate::encoding::decode_string(&file)) {
             Ok(text) => text,
             Err(error) if explicit.is_none() && error.kind() == io::ErrorKind::NotFound => {
                 return if Path::new(MISSPELLED_FILE).exists() {
-                    let message = format!(
-                        "is not loaded: rename it to {DEFAULT_FILE}, or pass it with --config"
-                    );
                     Err(ScanError::Config {
                         path: MISSPELLED_FILE.into(),
-                        message,
+                        cause: ConfigError::Misnamed {
+                            expected: DEFAULT_FILE,
+                        },
                     })
                 } else {
                     Ok(Self::default())
                 };
             }
-            Err(error) => return Err(failed(&error)),
+            Err(error) => return Err(failed(ConfigError::Unreadable(error))),
         };
 
         if text
@@ -89,9 +91,9 @@ impl AuditConfig {
 
         let options = fencedlock_core::util::yaml::options(serde_saphyr::DuplicateKeyPolicy::Error);
         let config: Self = serde_saphyr::from_str_with_options(&text, options)
-            .map_err(|error| failed(&error.without_snippet()))?;
+            .map_err(|error| failed(ConfigError::Malformed(Box::new(error))))?;
         if let Some(problem) = config.problem() {
-            return Err(failed(&problem));
+            return Err(failed(ConfigError::InvalidField(problem)));
         }
 
         Ok(Self {

@@ -26,6 +26,28 @@ use tokio::time::timeout;
 const MAX_CONCURRENT_REQUESTS: usize = 8;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// The reason why a part of the installation cannot be read.
+#[derive(Debug, thiserror::Error)]
+enum PartError {
+    #[error(
+        "you lack the permission to read its heartbeat, or it has sent none. Ask for one of your groups in the \
+         chart's rbac.heartbeatGroups"
+    )]
+    HeartbeatForbidden,
+    #[error(
+        "you lack the permission to list {plural} cluster-wide. Ask for a ClusterRoleBinding to the chart's \
+         ClusterRole fencedlock-view or fencedlock-audit, if you may see the locks of all namespaces"
+    )]
+    Forbidden { plural: String },
+    #[error("{plural} cannot be listed: {}", apiserver::error_message(source))]
+    Request {
+        plural: String,
+        source: Box<kube::Error>,
+    },
+    #[error("the request for {plural} timed out")]
+    TimedOut { plural: String },
+}
+
 /// Reads the state of the operators and of these guards. A failed read becomes part of the result.
 pub async fn read(client: &Client, guards: BTreeSet<AdmissionGuard>) -> Installation {
     let (leases, objects) = futures::join!(operator_leases(client), guard_objects(client, &guards));
@@ -33,10 +55,13 @@ pub async fn read(client: &Client, guards: BTreeSet<AdmissionGuard>) -> Installa
         .into_iter()
         .map(|guard| (guard.clone(), guard.state(&objects)))
         .collect();
-    Installation { leases, guards }
+    Installation {
+        leases: leases.map_err(|error| error.to_string()),
+        guards,
+    }
 }
 
-async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> {
+async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, PartError> {
     let leases = listed("leases", readable_leases(client)).await?;
     let operators = leases
         .iter()
@@ -102,7 +127,7 @@ async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> Gu
 
         let reads = stream::iter(unread).map(|(kind, name)| async move {
             let found = named(client, kind, &name).await;
-            ((kind, name), found)
+            ((kind, name), found.map_err(|error| error.to_string()))
         });
         objects.extend(
             reads
@@ -114,7 +139,7 @@ async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> Gu
 }
 
 /// Lists the objects of one name in all namespaces. RBAC can permit that for single names.
-async fn named(client: &Client, kind: PartKind, name: &str) -> Result<Vec<Value>, String> {
+async fn named(client: &Client, kind: PartKind, name: &str) -> Result<Vec<Value>, PartError> {
     let resource = match kind {
         PartKind::ValidatingAdmissionPolicy => ApiResource::erase::<ValidatingAdmissionPolicy>(&()),
         PartKind::ValidatingAdmissionPolicyBinding => {
@@ -133,23 +158,24 @@ async fn named(client: &Client, kind: PartKind, name: &str) -> Result<Vec<Value>
         .collect())
 }
 
-/// Waits for a list, and describes its failure.
+/// Waits for a list, and classifies its failure.
 async fn listed<T>(
     plural: &str,
     request: impl Future<Output = kube::Result<T>>,
-) -> Result<T, String> {
+) -> Result<T, PartError> {
+    let plural = plural.to_owned();
     match timeout(REQUEST_TIMEOUT, request).await {
         Ok(Ok(list)) => Ok(list),
-        Ok(Err(kube::Error::Api(status))) if status.code == 403 && plural == "leases" => Err(
-            "you lack the permission to read its heartbeat, or it has sent none. Ask for one of your groups in the \
-             chart's rbac.heartbeatGroups"
-                .to_owned(),
-        ),
-        Ok(Err(kube::Error::Api(status))) if status.code == 403 => Err(format!(
-            "you lack the permission to list {plural} cluster-wide. Ask for a ClusterRoleBinding to the \
-             chart's ClusterRole fencedlock-view or fencedlock-audit, if you may see the locks of all namespaces"
-        )),
-        Ok(Err(error)) => Err(format!("{plural} cannot be listed: {}", apiserver::error_message(&error))),
-        Err(_) => Err(format!("the request for {plural} timed out")),
+        Ok(Err(kube::Error::Api(status))) if status.code == 403 && plural == "leases" => {
+            Err(PartError::HeartbeatForbidden)
+        }
+        Ok(Err(kube::Error::Api(status))) if status.code == 403 => {
+            Err(PartError::Forbidden { plural })
+        }
+        Ok(Err(error)) => Err(PartError::Request {
+            plural,
+            source: Box::new(error),
+        }),
+        Err(_) => Err(PartError::TimedOut { plural }),
     }
 }

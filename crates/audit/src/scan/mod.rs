@@ -23,4 +23,6 @@ mod unrendered;
 
 #[cfg(feature = "cluster")]
 pub use cluster::ClusterReader;
-pub use error::ScanError;
+#[cfg(feature = "cluster")]
+pub use error::ListError;
+pub use error::{BaselineError, ConfigError, ScanError};

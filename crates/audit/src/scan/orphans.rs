@@ -21,23 +21,30 @@ use crate::assess::read::AuditItem;
 /// A guard, and the namespace of the record that has it.
 pub(crate) type RecordEntry = (RecordedGuard, String);
 
-/// Reads the entries for one namespace, or for all. The error is a note for the user.
+/// The reason why the records cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RecordError {
+    #[error(
+        "that needs the permission to list configmaps cluster-wide, as with a ClusterRoleBinding to the chart's \
+         ClusterRole fencedlock-audit"
+    )]
+    Forbidden,
+    #[error("{}", apiserver::error_message(.0))]
+    Request(Box<kube::Error>),
+}
+
+/// Reads the entries for one namespace, or for all.
 pub(crate) async fn read(
     client: &Client,
     namespace: Option<&str>,
-) -> Result<Vec<RecordEntry>, String> {
+) -> Result<Vec<RecordEntry>, RecordError> {
     let api = Api::<ConfigMap>::all(client.clone());
-    let records = apiserver::list_all(&api, ListParams::default().labels(LABEL)).await.map_err(|error| {
-        let cause = match error {
-            kube::Error::Api(status) if status.code == 403 => {
-                "that needs the permission to list configmaps cluster-wide, as with a ClusterRoleBinding to the \
-                 chart's ClusterRole fencedlock-audit"
-                    .to_owned()
-            }
-            error => apiserver::error_message(&error),
-        };
-        format!("guards that have lost their boundary or lock were not looked for: {cause}")
-    })?;
+    let records = apiserver::list_all(&api, ListParams::default().labels(LABEL))
+        .await
+        .map_err(|error| match error {
+            kube::Error::Api(status) if status.code == 403 => RecordError::Forbidden,
+            error => RecordError::Request(Box::new(error)),
+        })?;
 
     let mut entries = Vec::new();
     for record in records {

@@ -17,12 +17,29 @@ const MAX_STANDBYS: usize = 3;
 const MAX_LOG_BYTES: i64 = 16 << 20;
 const LOG_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
+/// The reason why a trial, or a log in it, cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum TrialError {
+    #[error("the lock has no owner: start the controller")]
+    NoOwner,
+    #[error("the ServiceAccount's pods cannot be listed ({})", apiserver::error_message(.0))]
+    PodsNotListed(Box<kube::Error>),
+    #[error("the owner's pod is not running: wait until another pod leads")]
+    OwnerNotRunning,
+    #[error("the owner's pod has no creation time")]
+    NoCreationTime,
+    #[error("{}", apiserver::error_message(.0))]
+    LogNotRead(Box<kube::Error>),
+    #[error("no answer within {LOG_TIMEOUT:?}")]
+    LogTimedOut,
+}
+
 /// The trial of each ServiceAccount boundary in mode Observe, or why there is none, by the boundary's name.
 pub async fn gather(
     client: &Client,
     lock: &FencedLock,
     boundaries: &[WriteBoundary],
-) -> BTreeMap<String, Result<Trial, String>> {
+) -> BTreeMap<String, Result<Trial, TrialError>> {
     let mut trials = BTreeMap::new();
     for boundary in boundaries
         .iter()
@@ -39,7 +56,7 @@ async fn read(
     client: &Client,
     lock: &FencedLock,
     account: &ServiceAccountBoundary,
-) -> Result<Trial, String> {
+) -> Result<Trial, TrialError> {
     let lease = lock.spec.coordinator.lease.as_ref();
     let namespace = lease
         .and_then(|lease| lease.pod_namespace.clone())
@@ -48,9 +65,7 @@ async fn read(
 
     let status = lock.status.as_ref();
     let grant = status.and_then(|status| status.grant.as_ref());
-    let term = &grant
-        .ok_or("the lock has no owner: start the controller")?
-        .term;
+    let term = &grant.ok_or(TrialError::NoOwner)?.term;
 
     let api = Api::<Pod>::namespaced(client.clone(), &namespace);
     let running = format!(
@@ -59,15 +74,10 @@ async fn read(
     );
     let pods = apiserver::list_pods(&api, &running)
         .await
-        .map_err(|error| {
-            format!(
-                "the ServiceAccount's pods cannot be listed ({})",
-                apiserver::error_message(&error)
-            )
-        })?;
+        .map_err(|error| TrialError::PodsNotListed(Box::new(error)))?;
 
     let owner = pods.iter().find(|pod| pod.metadata.uid == term.pod_uid);
-    let owner = owner.ok_or("the owner's pod is not running: wait until another pod leads")?;
+    let owner = owner.ok_or(TrialError::OwnerNotRunning)?;
 
     // The log of a former owner has its writes between its election and its grant.
     let has_led = |pod: &Pod| {
@@ -97,7 +107,7 @@ async fn read(
         owner: logs(&api, owner).await,
         owner_created: owner
             .creation_timestamp()
-            .ok_or("the owner's pod has no creation time")?
+            .ok_or(TrialError::NoCreationTime)?
             .0,
         elected: term.acquire_time,
         standbys: join_all(standbys.take(MAX_STANDBYS).map(|pod| logs(&api, pod))).await,
@@ -126,7 +136,7 @@ async fn logs(api: &Api<Pod>, pod: &Pod) -> PodLog {
         .filter(has_started)
         .map(|container| log(api, &name, container));
 
-    let containers = try_join_all(reads).await;
+    let containers = try_join_all(reads).await.map_err(|error| error.to_string());
     PodLog { name, containers }
 }
 
@@ -134,7 +144,7 @@ async fn log(
     api: &Api<Pod>,
     pod: &str,
     container: &ContainerStatus,
-) -> Result<ContainerLog, String> {
+) -> Result<ContainerLog, TrialError> {
     // The kubelet serves the log of the last run while a container waits for its restart.
     let started = container
         .state
@@ -159,7 +169,7 @@ async fn log(
 
     match tokio::time::timeout(LOG_TIMEOUT, api.logs(pod, &params)).await {
         Ok(Ok(text)) => Ok(ContainerLog::parse(&text, started)),
-        Ok(Err(error)) => Err(apiserver::error_message(&error)),
-        Err(_) => Err(format!("no answer within {LOG_TIMEOUT:?}")),
+        Ok(Err(error)) => Err(TrialError::LogNotRead(Box::new(error))),
+        Err(_) => Err(TrialError::LogTimedOut),
     }
 }

@@ -305,7 +305,7 @@ impl ClusterCache {
                 match event {
                     Ok(event) => self.apply_event::<K>(category, event, &mut listed),
                     Err(watcher::Error::InitialListFailed(error)) => {
-                        self.record_error(category, self.reader.list_error::<K>(&error));
+                        self.record_error(category, self.reader.list_error::<K>(error).to_string());
                         break;
                     }
                     Err(error @ watcher::Error::WatchStartFailed(_)) => {

@@ -59,40 +59,50 @@ pub fn read(annotations: Option<&Map<String, Value>>) -> (Vec<Suppression>, Vec<
     (suppressions, findings)
 }
 
-fn parse_suppression(id: &str, value: &Value) -> Result<Suppression, String> {
-    let rule = catalogue::by_id(id).ok_or_else(|| {
-        format!("unknown rule {id:?}: list the rules with fencedlock audit --explain")
-    })?;
+const USAGE: &str =
+    "a suppression needs an expiry date and a reason, as in \"until 2027-03-31: REASON\"";
 
+/// The reason why a suppression is invalid.
+#[derive(Debug, thiserror::Error)]
+enum SuppressionError {
+    #[error("unknown rule {0:?}: list the rules with fencedlock audit --explain")]
+    UnknownRule(String),
+    #[error("{0} cannot be suppressed: fencedlock audit --explain {0}")]
+    NotSuppressible(&'static str),
+    #[error("{USAGE}")]
+    Malformed,
+    #[error("{0:?} is not a date: {USAGE}")]
+    NotADate(String),
+    #[error("{0} is too far in the future: {USAGE}")]
+    TooLate(Date),
+}
+
+fn parse_suppression(id: &str, value: &Value) -> Result<Suppression, SuppressionError> {
+    let rule = catalogue::by_id(id).ok_or_else(|| SuppressionError::UnknownRule(id.to_owned()))?;
     if catalogue::cannot_be_suppressed(rule) {
-        return Err(format!(
-            "{id} cannot be suppressed: fencedlock audit --explain {id}"
-        ));
+        return Err(SuppressionError::NotSuppressible(rule.id));
     }
 
-    let usage =
-        "a suppression needs an expiry date and a reason, as in \"until 2027-03-31: REASON\"";
-    let text = value.as_str().ok_or(usage)?;
+    let text = value.as_str().ok_or(SuppressionError::Malformed)?;
     let (date, reason) = text
         .trim()
         .strip_prefix("until ")
         .and_then(|rest| rest.split_once(':'))
-        .ok_or(usage)?;
+        .ok_or(SuppressionError::Malformed)?;
 
     let date = date.trim();
     // Accept only YYYY-MM-DD: a time of day would be truncated, and a number without dashes may be a typo.
     let parsed = Date::from_str(date)
         .ok()
         .filter(|read| read.to_string() == date);
-    let date = parsed.ok_or_else(|| format!("{:?} is not a date: {usage}", shorten(date, 64)))?;
+    let date = parsed.ok_or_else(|| SuppressionError::NotADate(shorten(date, 64)))?;
 
     let reason = reason.trim();
     if reason.is_empty() {
-        return Err(usage.into());
+        return Err(SuppressionError::Malformed);
     }
 
-    let until =
-        end_of_day(date).ok_or_else(|| format!("{date} is too far in the future: {usage}"))?;
+    let until = end_of_day(date).ok_or(SuppressionError::TooLate(date))?;
 
     Ok(Suppression {
         rule,

@@ -10,7 +10,10 @@ use fencedlock_core::util::text::without_password;
 use ignore::gitignore::Gitignore;
 use serde_json::Value;
 
-use super::repository::{Repository, join};
+use super::{
+    error::RenderError,
+    repository::{Repository, join},
+};
 use crate::manifests;
 
 /// The limits on a chart with its dependencies.
@@ -38,10 +41,10 @@ enum Dependency {
 }
 
 impl Chart {
-    pub(crate) fn read(directory: &Path, repository: &Repository) -> Result<Self, String> {
+    pub(crate) fn read(directory: &Path, repository: &Repository) -> Result<Self, RenderError> {
         let metadata = repository
             .read_mapping(&directory.join("Chart.yaml"))
-            .map_err(|reason| format!("Chart.yaml {reason}"))?;
+            .map_err(|error| error.in_file("Chart.yaml"))?;
         let requirements = repository
             .read_mapping(&directory.join("requirements.yaml"))
             .unwrap_or_default();
@@ -132,7 +135,7 @@ impl<'a> ChartCopy<'a> {
         chart: &Chart,
         target: &Path,
         repository: &'a Repository,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, RenderError> {
         let mut copy = Self {
             repository,
             files: 0,
@@ -146,7 +149,12 @@ impl<'a> ChartCopy<'a> {
         Ok(copy)
     }
 
-    fn copy_chart(&mut self, chart: &Chart, target: &Path, depth: usize) -> Result<(), String> {
+    fn copy_chart(
+        &mut self,
+        chart: &Chart,
+        target: &Path,
+        depth: usize,
+    ) -> Result<(), RenderError> {
         self.sources
             .push((chart.name().to_owned(), chart.directory.clone()));
         self.targets
@@ -183,7 +191,7 @@ impl<'a> ChartCopy<'a> {
             // Absent unless the chart has the old format.
             drop(fs::remove_file(target.join("requirements.yaml")));
             fs::write(target.join("Chart.yaml"), metadata.to_string())
-                .map_err(|error| copy_failed(&error))?;
+                .map_err(RenderError::Copy)?;
         }
 
         Ok(())
@@ -195,11 +203,11 @@ impl<'a> ChartCopy<'a> {
         target: &Path,
         ignored: &Gitignore,
         depth: usize,
-    ) -> Result<(), String> {
-        fs::create_dir_all(target).map_err(|error| copy_failed(&error))?;
+    ) -> Result<(), RenderError> {
+        fs::create_dir_all(target).map_err(RenderError::Copy)?;
 
-        for entry in fs::read_dir(source).map_err(|error| copy_failed(&error))? {
-            let entry = entry.map_err(|error| copy_failed(&error))?;
+        for entry in fs::read_dir(source).map_err(RenderError::Copy)? {
+            let entry = entry.map_err(RenderError::Copy)?;
             let (path, name) = (entry.path(), entry.file_name());
             if name == ".git" || ignored.matched(&path, path.is_dir()).is_ignore() {
                 continue;
@@ -208,16 +216,16 @@ impl<'a> ChartCopy<'a> {
             let canonical = self
                 .repository
                 .resolve(&path)
-                .map_err(|reason| format!("{} {reason}", manifests::display_name(&path)))?;
+                .map_err(|error| error.in_file(manifests::display_name(&path)))?;
 
             self.files += 1;
             self.bytes += canonical.metadata().map_or(0, |metadata| metadata.len());
             if self.files > MAX_FILES || self.bytes > MAX_BYTES || depth > MAX_DEPTH {
-                return Err(format!(
-                    "it exceeds the limit of {MAX_FILES} files, {} MiB or {MAX_DEPTH} levels of directories: list \
-                     unrelated files in .helmignore",
-                    MAX_BYTES >> 20
-                ));
+                return Err(RenderError::ChartTooLarge {
+                    files: MAX_FILES,
+                    bytes: MAX_BYTES,
+                    depth: MAX_DEPTH,
+                });
             }
 
             if source.ends_with("charts") && path.join("Chart.yaml").exists() {
@@ -245,16 +253,12 @@ impl<'a> ChartCopy<'a> {
                 // `fs::copy` would keep a read-only mode, and Chart.yaml may be rewritten.
                 fs::read(canonical)
                     .and_then(|bytes| fs::write(target.join(name), bytes))
-                    .map_err(|error| copy_failed(&error))?;
+                    .map_err(RenderError::Copy)?;
             }
         }
 
         Ok(())
     }
-}
-
-pub(super) fn copy_failed(error: &std::io::Error) -> String {
-    format!("it cannot be copied to a temporary directory: {error}")
 }
 
 /// The first `$ref` that leaves a JSON schema.

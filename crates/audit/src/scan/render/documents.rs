@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::error::FileError;
 use crate::{manifests, manifests::Parsed};
 
 /// Splits a tool's output or a manifest file into documents, each with its first line.
@@ -24,17 +25,14 @@ pub(super) fn documents(text: &str) -> Vec<(u32, &str)> {
 }
 
 /// Parses all documents of a file. A duplicate key is an error, because kustomize might use the other value.
-pub(super) fn parse_strictly(text: &str) -> Result<Vec<Value>, String> {
-    let text = text.trim_start_matches('\u{feff}');
+pub(super) fn parse_strictly(text: &str) -> Result<Vec<Value>, FileError> {
     let parsed = documents(text)
         .into_iter()
         .flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
     parsed
         .map(|parsed| match parsed {
             Parsed::Object(_, value) => Ok(value),
-            Parsed::Problem(line, problem) => {
-                Err(format!("is invalid at line {line}: {}", problem.message()))
-            }
+            Parsed::Problem(line, problem) => Err(FileError::Invalid { line, problem }),
         })
         .collect()
 }

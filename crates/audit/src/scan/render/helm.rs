@@ -12,8 +12,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    chart::{Chart, ChartCopy, copy_failed},
+    chart::{Chart, ChartCopy},
     documents::documents,
+    error::{RenderError, ToolError},
     rendered::{RenderContext, Rendered, directory_name},
     repository::read_text,
     tool::Tool,
@@ -71,7 +72,7 @@ pub(crate) fn render(
         Err(reason) => Err(reason),
     };
     if let Err(reason) = &outcome {
-        extracted.report(place.file, 1, unrendered::chart(reason));
+        extracted.report(place.file, 1, unrendered::chart(&reason.to_string()));
     }
 
     Some(Rendered {
@@ -157,10 +158,10 @@ fn template(
     namespace: &Arc<str>,
     context: &RenderContext<'_>,
     extracted: &mut Extracted,
-) -> Result<(), String> {
+) -> Result<(), RenderError> {
     let helm = context.helm.as_ref().map_err(|reason| *reason)?;
 
-    let scratch = tempfile::tempdir().map_err(|error| copy_failed(&error))?;
+    let scratch = tempfile::tempdir().map_err(RenderError::Copy)?;
     let target = scratch.path().join("chart");
     let copy = ChartCopy::new(chart, &target, &context.repository)?;
     extracted.skipped.extend(copy.schema_references.iter().map(|(file, reference)| Unread {
@@ -198,8 +199,8 @@ fn template(
         .map(|index| scratch.path().join(format!("values-{index}")))
         .collect();
     for (file, copied) in settings.values.iter().zip(&values) {
-        let text = read_text(file).map_err(|reason| format!("{} {reason}", file.display()))?;
-        std::fs::write(copied, text).map_err(|error| copy_failed(&error))?;
+        let text = read_text(file).map_err(|error| error.in_file(file.display()))?;
+        std::fs::write(copied, text).map_err(RenderError::Copy)?;
         arguments.extend([OsStr::new("--values"), copied.as_os_str()]);
     }
 
@@ -265,8 +266,8 @@ fn run_without_failing_templates(
     arguments: &[&OsStr],
     copy: &ChartCopy<'_>,
     extracted: &mut Extracted,
-) -> Result<String, String> {
-    let mut failed: Vec<(PathBuf, String)> = Vec::new();
+) -> Result<String, RenderError> {
+    let mut failed: Vec<(PathBuf, ToolError)> = Vec::new();
     loop {
         let reason = match helm.run(arguments) {
             Ok(output) => {
@@ -274,7 +275,7 @@ fn run_without_failing_templates(
                     extracted.report(
                         manifests::display_name(&file),
                         1,
-                        unrendered::failed_template(&reason),
+                        unrendered::failed_template(&reason.to_string()),
                     );
                 }
                 return Ok(output);
@@ -282,13 +283,18 @@ fn run_without_failing_templates(
             Err(reason) => reason,
         };
 
-        // The last template in the message is the one that the others include. Partials start with `_`.
+        let printed = match &reason {
+            ToolError::Failed { message, .. } => message.as_str(),
+            _ => "",
+        };
+
+        // The last template in Helm's message is the one that the others include. Partials start with `_`.
         let is_partial = |path: &str| {
             path.rsplit('/')
                 .next()
                 .is_some_and(|name| name.starts_with('_'))
         };
-        let paths = reason
+        let paths = printed
             .rsplit([' ', '(', ')', ':', '"', '<', '>'])
             .filter(|path| !is_partial(path));
         let mut templates = paths.filter_map(|path| {
@@ -299,10 +305,16 @@ fn run_without_failing_templates(
 
         match template.filter(|_| failed.len() < MAX_FAILING_TEMPLATES) {
             Some((file, copied)) => {
-                std::fs::write(copied, "\n").map_err(|error| copy_failed(&error))?;
+                std::fs::write(copied, "\n").map_err(RenderError::Copy)?;
                 failed.push((file, reason));
             }
-            None => return Err(failed.into_iter().next().map_or(reason, |(_, first)| first)),
+            None => {
+                return Err(failed
+                    .into_iter()
+                    .next()
+                    .map_or(reason, |(_, first)| first)
+                    .into());
+            }
         }
     }
 }

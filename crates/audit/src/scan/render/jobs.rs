@@ -16,6 +16,7 @@ use std::{
 use fencedlock_catalog::findings::object::SourceLocation;
 
 use super::{
+    error::NoTool,
     helm::{self, ChartSettings},
     kustomization::Kustomization,
     kustomize,
@@ -48,9 +49,9 @@ pub struct ValuesFile {
 }
 
 impl FromStr for ValuesFile {
-    type Err = String;
+    type Err = ScanError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, ScanError> {
         let (chart, file) = text
             .split_once('=')
             .map_or((None, text), |(chart, file)| (Some(chart.into()), file));
@@ -61,9 +62,7 @@ impl FromStr for ValuesFile {
                 file: file.into(),
             })
         } else {
-            Err(format!(
-                "{file:?} is not a file: pass FILE, or CHART=FILE with the chart's directory"
-            ))
+            Err(ScanError::ValuesNotAFile(file.to_owned()))
         }
     }
 }
@@ -132,9 +131,8 @@ pub(in crate::scan) fn all(
     namespace: &Arc<str>,
     options: &RenderOptions<'_>,
 ) -> Result<Vec<Rendered>, ScanError> {
-    let tool = |names, missing| {
-        Tool::find(names, options.timeout.ok_or("--no-render is set")?).ok_or(missing)
-    };
+    let tool =
+        |names, missing| Tool::find(names, options.timeout.ok_or(NoTool::Disabled)?).ok_or(missing);
     let manifests = discovered
         .manifests
         .iter()
@@ -145,11 +143,8 @@ pub(in crate::scan) fn all(
             .collect(),
         repository: Repository::around(directories),
         exclude,
-        helm: tool(&["helm"][..], "helm is not on the PATH: install it"),
-        kustomize: tool(
-            &["kustomize", "kubectl"],
-            "neither kustomize nor kubectl is on the PATH: install one",
-        ),
+        helm: tool(&["helm"][..], NoTool::HelmMissing),
+        kustomize: tool(&["kustomize", "kubectl"], NoTool::KustomizeMissing),
     };
     let destinations = |directory: &Path| {
         let at = |destination: &&Destination| {

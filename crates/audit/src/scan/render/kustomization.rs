@@ -1,13 +1,17 @@
 //! Follows the references of a kustomization, to find its files and whatever would make kustomize use the
 //! network, a plugin or a file outside the repository.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fmt::Display,
+    path::{Path, PathBuf},
+};
 
 use fencedlock_core::util::text::without_password;
 use serde_json::Value;
 
 use super::{
     documents::parse_strictly,
+    error::FileError,
     repository::{Repository, join},
 };
 use crate::manifests::KUSTOMIZATION_FILES;
@@ -86,7 +90,7 @@ fn is_remote(reference: &str) -> bool {
 }
 
 impl Walk<'_> {
-    fn obstacle(&mut self, what: &str, reason: &str) {
+    fn obstacle(&mut self, what: &str, reason: impl Display) {
         self.found.obstacles.push(format!("{what} {reason}"));
     }
 
@@ -95,16 +99,16 @@ impl Walk<'_> {
         self.references += 1;
         let path = join(directory, reference);
         let resolved = if self.references > MAX_REFERENCES {
-            Err(format!("exceeds the limit of {MAX_REFERENCES} references"))
+            Err(FileError::TooManyReferences(MAX_REFERENCES))
         } else if is_remote(reference) {
-            Err("is remote".to_owned())
+            Err(FileError::Remote)
         } else {
             self.repository.resolve(&path)
         };
 
         let shown = without_password(reference);
         let canonical = resolved
-            .map_err(|reason| self.obstacle(&shown, &reason))
+            .map_err(|reason| self.obstacle(&shown, reason))
             .ok()?;
 
         self.found
@@ -140,7 +144,7 @@ impl Walk<'_> {
                 documents.into_iter().next().unwrap_or_default()
             }
             Ok(_) => return self.obstacle(&path.display().to_string(), "has several documents"),
-            Err(reason) => return self.obstacle(&path.display().to_string(), &reason),
+            Err(reason) => return self.obstacle(&path.display().to_string(), reason),
         };
 
         self.found.is_component |= self.ancestors.is_empty() && value["kind"] == "Component";

@@ -4,11 +4,11 @@
 use std::{ffi::OsStr, path::Path, sync::Arc};
 
 use fencedlock_catalog::findings::object::SourceLocation;
-use fencedlock_core::util::text::and_more;
 use serde_json::Value;
 
 use super::{
     documents::documents,
+    error::RenderError,
     helm::merge,
     kustomization::{Kustomization, Resource},
     rendered::{RenderContext, Rendered, directory_name},
@@ -66,7 +66,7 @@ pub(crate) fn render(
             extracted.report(
                 own_place.file.clone(),
                 1,
-                unrendered::kustomization(&reason),
+                unrendered::kustomization(&reason.to_string()),
             );
             members
                 .into_iter()
@@ -190,16 +190,9 @@ fn build(
     directory: &Path,
     kustomization: &Kustomization,
     context: &RenderContext<'_>,
-) -> Result<String, String> {
-    const MAX_LISTED: usize = 3;
-
-    let obstacles = &kustomization.obstacles;
-    if !obstacles.is_empty() {
-        let listed = obstacles[..obstacles.len().min(MAX_LISTED)].join("; ");
-        return Err(format!(
-            "{listed}{}",
-            and_more(obstacles.len().saturating_sub(MAX_LISTED))
-        ));
+) -> Result<String, RenderError> {
+    if !kustomization.obstacles.is_empty() {
+        return Err(RenderError::Obstacles(kustomization.obstacles.clone()));
     }
 
     let tool = context.kustomize.as_ref().map_err(|reason| *reason)?;
@@ -210,14 +203,14 @@ fn build(
     };
 
     // An absolute path cannot be mistaken for a URL or an option.
-    tool.run(&[
-        OsStr::new(command),
-        context.repository.resolve(directory)?.as_os_str(),
-    ])
+    let absolute = context
+        .repository
+        .resolve(directory)
+        .map_err(RenderError::Directory)?;
+    Ok(tool.run(&[OsStr::new(command), absolute.as_os_str()])?)
 }
 
 fn objects(text: &str) -> impl Iterator<Item = (u32, Value)> {
-    let text = text.trim_start_matches('\u{feff}');
     let parsed = documents(text)
         .into_iter()
         .flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));

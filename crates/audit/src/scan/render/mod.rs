@@ -5,6 +5,7 @@
 
 mod chart;
 mod documents;
+mod error;
 mod helm;
 mod jobs;
 mod kustomization;

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{repository::Repository, tool::Tool};
+use super::{error::NoTool, repository::Repository, tool::Tool};
 use crate::{assess::survey::UnreadKind, manifests, manifests::Exclude, scan::document::Extracted};
 
 /// The objects of a chart with one set of values, or of a kustomization.
@@ -25,8 +25,8 @@ pub(crate) struct RenderContext<'a> {
     pub names: HashMap<PathBuf, Arc<str>>,
     pub exclude: &'a Exclude,
     /// Each tool, or the reason why it is not used.
-    pub(super) helm: Result<Tool, &'static str>,
-    pub(super) kustomize: Result<Tool, &'static str>,
+    pub(super) helm: Result<Tool, NoTool>,
+    pub(super) kustomize: Result<Tool, NoTool>,
 }
 
 /// The name of a directory in findings.

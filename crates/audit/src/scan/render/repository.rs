@@ -10,8 +10,8 @@ use std::{
 use fencedlock_core::util::yaml;
 use serde_json::Value;
 
-use super::documents::parse_strictly;
-use crate::{manifests, manifests::limits};
+use super::{documents::parse_strictly, error::FileError};
+use crate::{encoding, manifests, manifests::limits};
 
 /// The canonical roots of the audited directories: each one's Git work tree or, without one, the current
 /// directory if it contains it, or else the directory itself.
@@ -43,17 +43,15 @@ impl Repository {
         )
     }
 
-    /// Resolves a path with its symbolic links. The error completes a sentence about the path.
-    pub(crate) fn resolve(&self, path: &Path) -> Result<PathBuf, String> {
-        let canonical = path
-            .canonicalize()
-            .map_err(|error| format!("cannot be read: {error}"))?;
+    /// Resolves a path with its symbolic links.
+    pub(crate) fn resolve(&self, path: &Path) -> Result<PathBuf, FileError> {
+        let canonical = path.canonicalize()?;
         if !self.0.iter().any(|root| canonical.starts_with(root)) {
-            Err("is outside the repository".to_owned())
+            Err(FileError::OutsideRepository)
         } else if canonical.is_file() || canonical.is_dir() {
             Ok(canonical)
         } else {
-            Err("is not a regular file".to_owned())
+            Err(FileError::NotRegular)
         }
     }
 
@@ -69,39 +67,35 @@ impl Repository {
             .map(|root| root.join(relative.trim_start_matches('/')))
     }
 
-    /// Reads a file of the repository. The error completes a sentence about the path.
-    pub(crate) fn read(&self, path: &Path) -> Result<String, String> {
+    /// Reads a file of the repository.
+    pub(crate) fn read(&self, path: &Path) -> Result<String, FileError> {
         read_text(&self.resolve(path)?)
     }
 
     /// Reads a file of the repository that holds one YAML mapping.
-    pub(super) fn read_mapping(&self, path: &Path) -> Result<Value, String> {
+    pub(super) fn read_mapping(&self, path: &Path) -> Result<Value, FileError> {
         parse_mapping(&self.read(path)?)
     }
 }
 
-fn parse_mapping(text: &str) -> Result<Value, String> {
+fn parse_mapping(text: &str) -> Result<Value, FileError> {
     match yaml::parse_value(text) {
         Some(value) if value.is_object() => Ok(value),
         // Only the strict parser says what is wrong.
-        _ => Err(parse_strictly(text)
-            .err()
-            .unwrap_or_else(|| "is not a YAML mapping".to_owned())),
+        _ => Err(parse_strictly(text).err().unwrap_or(FileError::NotAMapping)),
     }
 }
 
 /// Reads a file within the limit for a document.
-pub(super) fn read_text(path: &Path) -> Result<String, String> {
+pub(super) fn read_text(path: &Path) -> Result<String, FileError> {
     let limit = limits::DOCUMENT_BYTES as u64;
-    let mut text = String::new();
-    match File::open(path).and_then(|file| file.take(limit + 1).read_to_string(&mut text)) {
-        Ok(size) if size <= limits::DOCUMENT_BYTES => Ok(text),
-        Ok(_) => Err(format!(
-            "is too large: {}",
-            limits::too_large("file", limit)
-        )),
-        Err(error) => Err(format!("cannot be read: {error}")),
+    let mut bytes = Vec::new();
+    File::open(path)?.take(limit + 1).read_to_end(&mut bytes)?;
+
+    if bytes.len() > limits::DOCUMENT_BYTES {
+        return Err(FileError::TooLarge);
     }
+    Ok(encoding::decode_string(&bytes)?)
 }
 
 /// Joins a reference to a directory, and resolves `..` where that does not change the meaning.
@@ -133,16 +127,20 @@ mod tests {
 
     #[test]
     fn an_invalid_file_is_reported_with_its_line_and_cause() {
-        let duplicate = parse_strictly("name: a\nname: b\n").unwrap_err();
+        let duplicate = parse_strictly("name: a\nname: b\n")
+            .unwrap_err()
+            .to_string();
         assert!(
             duplicate.starts_with("is invalid at line 2: ") && duplicate.contains("name"),
             "{duplicate}"
         );
-        let unclosed = parse_mapping("name: a\nversion: [1\n").unwrap_err();
+        let unclosed = parse_mapping("name: a\nversion: [1\n")
+            .unwrap_err()
+            .to_string();
         assert!(unclosed.starts_with("is invalid at line "), "{unclosed}");
         assert_eq!(
-            parse_mapping("text"),
-            Err("is not a YAML mapping".to_owned())
+            parse_mapping("text").unwrap_err().to_string(),
+            "is not a YAML mapping"
         );
     }
 }

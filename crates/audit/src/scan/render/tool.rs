@@ -13,6 +13,8 @@ use std::{
 
 use fencedlock_core::util::text::shorten;
 
+use super::error::ToolError;
+
 /// The maximum size of a tool's output.
 const MAX_OUTPUT_BYTES: usize = 64 << 20;
 /// The interval at which a tool that has closed its output is checked for its exit.
@@ -48,10 +50,10 @@ impl Tool {
         })
     }
 
-    /// Returns the tool's standard output, or else a description of its failure.
-    pub(super) fn run(&self, arguments: &[&OsStr]) -> Result<String, String> {
+    /// Returns the tool's standard output.
+    pub(super) fn run(&self, arguments: &[&OsStr]) -> Result<String, ToolError> {
         let name = self.name;
-        let not_started = |error| format!("{name} cannot be started: {error}");
+        let not_started = |source| ToolError::NotStarted { name, source };
         let scratch = tempfile::tempdir().map_err(not_started)?;
 
         let mut command = Command::new(&self.path);
@@ -83,30 +85,28 @@ impl Tool {
         outcome
     }
 
-    fn collect(&self, child: &mut Child) -> Result<String, String> {
+    fn collect(&self, child: &mut Child) -> Result<String, ToolError> {
         let name = self.name;
         let started = Instant::now();
         let remaining = || self.timeout.saturating_sub(started.elapsed());
-        let timed_out = || {
-            format!(
-                "{name} did not finish within {} s: raise the limit with --render-timeout",
-                self.timeout.as_secs()
-            )
+        let timed_out = || ToolError::TimedOut {
+            name,
+            limit: self.timeout,
         };
 
         let (output, errors) = (drain(child.stdout.take()), drain(child.stderr.take()));
         let output = output.recv_timeout(remaining()).map_err(|_| timed_out())?;
         if output.len() > MAX_OUTPUT_BYTES {
-            return Err(format!(
-                "the output of {name} exceeds the limit of {} MiB",
-                MAX_OUTPUT_BYTES >> 20
-            ));
+            return Err(ToolError::TooMuchOutput {
+                name,
+                limit: MAX_OUTPUT_BYTES,
+            });
         }
 
         let status = loop {
             match child
                 .try_wait()
-                .map_err(|error| format!("{name}: {error}"))?
+                .map_err(|source| ToolError::NoExitStatus { name, source })?
             {
                 Some(status) => break status,
                 None if remaining().is_zero() => return Err(timed_out()),
@@ -132,10 +132,11 @@ impl Tool {
             .unwrap_or_default()
             .split_whitespace()
             .collect();
-        Err(format!(
-            "{name} failed ({status}): {}",
-            shorten(&words.join(" "), 400)
-        ))
+        Err(ToolError::Failed {
+            name,
+            status,
+            message: shorten(&words.join(" "), 400),
+        })
     }
 }
 
