@@ -2,15 +2,15 @@
 
 use std::fmt::Write as _;
 
-use fencedlock_audit::inventory::scaffold_boundary::Controller;
 use fencedlock_catalog::systems::unknown_effects;
 use fencedlock_core::util::text::yaml_quoted;
 
 use super::{
+    boundary::Controller,
     choices::Choices,
     error::InitError,
     facts::WorkloadFacts,
-    lock::{DELETION_POLICY, PlannedLock, add_apply_step, deletion_policy_note},
+    lock::{PlannedLock, add_apply_step, deletion_policy_note},
     output::GeneratedFiles,
 };
 
@@ -57,7 +57,7 @@ pub(crate) fn plan(
         lock: lock.name,
         lease: Some(lease),
     };
-    let boundaries = controller.boundaries(&DELETION_POLICY);
+    let boundaries = controller.boundaries();
     lock.declare(facts, &boundaries.yaml, &mut output)?;
 
     output.files.push((

@@ -1,6 +1,5 @@
 //! Renders a PostgreSQL or MySQL boundary, and the administrator's files that give the operator access.
 
-use fencedlock_audit::inventory::scaffold_boundary::boundary_head;
 use fencedlock_core::{
     api::{GuardMode, WriteBoundary},
     util::{
@@ -17,6 +16,7 @@ use postgres_protocol::escape::escape_literal;
 use serde::Deserialize;
 
 use super::{
+    boundary::boundary_head,
     bypasses,
     choices::{Choices, DatabaseType},
     dialect::Dialect,

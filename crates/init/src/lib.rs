@@ -11,6 +11,7 @@
 //! This crate neither prompts nor prints: the command does that.
 
 mod application;
+mod boundary;
 mod bypasses;
 mod choices;
 mod command;

@@ -1,10 +1,10 @@
 //! Renders a Redis boundary, and the administrator's script that gives the operator a user.
 
-use fencedlock_audit::inventory::scaffold_boundary::boundary_head;
 use fencedlock_core::{api::BoundaryType, util::text::yaml_quoted};
 use fencedlock_store::catalogue::Catalogue;
 
 use super::{
+    boundary::boundary_head,
     choices::Choices,
     database,
     error::{Flag, InitError},

@@ -12,7 +12,7 @@ concurrencyPolicy: Forbid lets one Job run at a time. This is an implicit lock t
 container &quot;manager&quot;: renew deadline 14s + retry period 2s is 16s, and the lease lasts 15s: another candidate may take over before this one steps down. Reduce the sum to well below the lease duration. That makes an overlap rare; only a write boundary makes it harmless
 
 warning[unclassified-leader-election] at deploy/web.yaml:19
-container &quot;manager&quot; elects a leader on Lease shop/web-controller (flag --leader-elect), and no FencedLock declares it. Leader election does not stop a former leader. Declare the lock and choose its class. If it is critical, fence its API writes with a WriteBoundary of type ServiceAccount (--scaffold generates both)</failure>
+container &quot;manager&quot; elects a leader on Lease shop/web-controller (flag --leader-elect), and no FencedLock declares it. Leader election does not stop a former leader. Declare the lock and choose its class. If it is critical, fence its API writes with a WriteBoundary of type ServiceAccount (fencedlock init generates both)</failure>
         </testcase>
         <testcase name="FencedLock shop/ledger" classname="fencedlock">
             <failure message="no write boundary is registered, so a former owner can still corrupt data: create a WriteBoundary for each place where this lock&apos;s writes land, and list it in spec.writeBoundaries. fencedlock init generates both" type="critical-lock-without-boundary">error[critical-lock-without-boundary] at deploy/locks.yaml:1

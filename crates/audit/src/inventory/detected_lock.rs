@@ -120,8 +120,8 @@ impl DetectedLock {
                 let message = format!(
                     "{} {elects} a leader{on} ({shown_by}), and no FencedLock declares it. Leader election \
                      does not stop a former leader. {declare} the lock and choose its class. If it is \
-                     critical, fence its API writes with a WriteBoundary of type ServiceAccount (--scaffold \
-                     generates both)",
+                     critical, fence its API writes with a WriteBoundary of type ServiceAccount (fencedlock \
+                     init generates both)",
                     describe_container(container)
                 );
                 (container, message)

@@ -14,7 +14,7 @@
 //! - `timing` checks election durations.
 //! - `sharing` finds workloads that exclude each other, and `disjoint_locks` those that should but do not.
 //! - `undeclared` groups workloads and the sites in source code into locks, which `traits` helps to describe.
-//! - `scaffold` generates a FencedLock for each undeclared lock, and `scaffold_boundary` suggests its boundary.
+//! - `scaffold` generates a FencedLock for each undeclared lock.
 //! - `run_command` recognises `fencedlock run`, and `summary` describes a workload to `fencedlock init`.
 //! - `workers` relates locks to ServiceAccounts.
 
@@ -36,7 +36,6 @@ mod relation;
 mod release;
 mod run_command;
 pub mod scaffold;
-pub mod scaffold_boundary;
 pub mod settings;
 mod sharing;
 mod singleton;

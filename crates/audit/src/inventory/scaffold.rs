@@ -22,11 +22,11 @@ use super::{
     collect::Inventory,
     declarations::Declarations,
     detected_lock::{DetectedLock, LockMechanism, elects},
-    scaffold_boundary,
     singleton::Single,
     traits::WorkloadTraits,
     undeclared::UndeclaredLock,
 };
+use crate::init_command::for_workload;
 
 /// Renders one YAML document per distinct detected lock, without knowledge of its workload.
 pub fn lock_manifests(detected: &[DetectedLock]) -> String {
@@ -39,7 +39,7 @@ pub fn lock_manifests(detected: &[DetectedLock]) -> String {
     )
 }
 
-/// Renders one YAML document per distinct detected lock, and suggests a boundary for each election whose
+/// Renders one YAML document per distinct detected lock, and points to `fencedlock init` for each election whose
 /// workload is in `inventory`. Also declares the `sites` in source code, in `site_namespace`.
 pub(crate) fn manifests(
     detected: &[DetectedLock],
@@ -108,15 +108,12 @@ pub(crate) fn manifests(
             sites,
         );
 
-        if let Some(workload) = workers.candidate(lock) {
-            text.push_str(&scaffold_boundary::suggestion(
-                workload, namespace, &name, lease,
-            ));
-        } else if matches!(lock.form, LockMechanism::Lease { .. }) {
-            text.push_str(
-                "# To fence a controller, use a WriteBoundary of type ServiceAccount: see \
-               the manual's page on controllers.\n",
-            );
+        if matches!(
+            lock.form,
+            LockMechanism::Election { .. } | LockMechanism::Lease { .. }
+        ) {
+            let controller = workers.candidate(lock).map(|workload| &workload.id);
+            text.push_str(&how_to_fence_controller(controller));
         }
     }
 
@@ -126,6 +123,21 @@ pub(crate) fn manifests(
     }
 
     text
+}
+
+/// A comment with the command that generates a controller's boundary, if `fencedlock init` accepts its kind.
+fn how_to_fence_controller(workload: Option<&ObjectId>) -> String {
+    const KINDS: [&str; 5] = ["CronJob", "Job", "Deployment", "StatefulSet", "DaemonSet"];
+
+    match workload.filter(|id| KINDS.contains(&&*id.kind)) {
+        Some(id) => format!(
+            "# For a lock with a boundary that fences all API writes of this controller, use instead: {}\n",
+            printable(&for_workload(id))
+        ),
+        None => "# To fence a controller, use a WriteBoundary of type ServiceAccount: see the manual's page on \
+                 controllers.\n"
+            .to_owned(),
+    }
 }
 
 /// The places in source code that take the same lock as one in the manifests.

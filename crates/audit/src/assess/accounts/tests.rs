@@ -407,71 +407,58 @@ fn parse(yaml: &str) -> Vec<Value> {
 }
 
 #[test]
-fn scaffolded_boundary_has_the_settings_that_a_default_one_lacks() {
-    for (image, lacking, documents) in [
-        ("x", None, 2),
-        (CERT_MANAGER, None, 3),
-        (CNPG, Some("exceptions"), 3),
-        ("ingress-nginx/controller", Some("reacquire"), 2),
-        ("kube-scheduler", Some("refuse"), 2),
+fn a_default_boundary_lacks_the_settings_of_some_known_controllers() {
+    for (image, lacking) in [
+        ("x", None),
+        (CERT_MANAGER, None),
+        (CNPG, Some("exceptions")),
+        ("ingress-nginx/controller", Some("reacquire")),
+        ("kube-scheduler", Some("refuse")),
     ] {
         assert_eq!(
             blocking_fields(&[lock(), guard(), pod("web", image)]),
             lacking.as_slice(),
             "{image}"
         );
-        let scaffold = input(&[pod("web", image)]).scaffold(&options(false));
-        assert_eq!(parse(&scaffold).len(), 1, "{scaffold}");
-        let mut objects = parse(
-            &scaffold
-                .replace("#> ", "")
-                .replace("mode: Observe", "mode: Enforce"),
-        );
-        assert_eq!(objects.len(), documents, "{scaffold}");
-        if lacking == Some("refuse") {
-            objects[1] = accepting(objects[1].take(), "FailsOpen");
-        }
-        if let Some(external) = objects.get_mut(2) {
-            *external = accepting(external.take(), "CannotEnforce");
-        }
-        objects.push(pod("web", image));
-        assert_unproven(&objects, "ProofPending", "serviceAccount: shop/web");
-        assert_eq!(blocking_fields(&objects), [""; 0], "{scaffold}");
     }
 }
 
-#[test]
-fn exception_for_other_objects_does_not_count() {
-    let scaffold = input(&[pod("web", CNPG)])
-        .scaffold(&options(false))
-        .replace("#> ", "");
-    for (from, to) in [
-        ("cnpg-ca-secret", "other"),
-        ("\"shop\", names", "other, names"),
-    ] {
-        let objects = [parse(&scaffold.replace(from, to)), vec![pod("web", CNPG)]].concat();
-        assert_eq!(blocking_fields(&objects), ["exceptions"], "{from}");
-    }
+/// A Deployment whose pods elect on the Lease `web`.
+fn deployment(name: &str) -> Value {
+    let spec = json!({"replicas": 2, "template": {"spec": pod("web", "x")["spec"]}});
+    object("apps/v1", "Deployment", name, json!({"spec": spec}))
 }
 
 #[test]
-fn cluster_scaffold_finds_the_account_of_a_lease() {
+fn cluster_scaffold_names_the_workload_of_a_lease() {
     let lease = object("coordination.k8s.io/v1", "Lease", "web", json!({}));
-    let scaffold = input(&[lease, pod("web", "x")]).scaffold(&options(true));
-    assert_eq!(
-        parse(&scaffold.replace("#> ", ""))[1]["spec"]["serviceAccount"]["name"],
-        "web"
+
+    let scaffold = input(&[lease, deployment("manager")]).scaffold(&options(true));
+
+    assert_eq!(parse(&scaffold).len(), 1, "{scaffold}");
+    assert!(
+        scaffold.contains("fencedlock init deployment/manager --namespace shop\n"),
+        "{scaffold}"
     );
 }
 
 #[test]
-fn account_name_cannot_escape_from_scaffold_comments() {
-    let pod = with(
-        pod("web", "x"),
-        "spec.serviceAccountName",
-        "a\n---\nkind: Secret\u{2028}b: c",
+fn scaffold_suggests_no_command_that_init_would_reject() {
+    let scaffold = input(&[pod("web", "x")]).scaffold(&options(false));
+
+    assert!(
+        scaffold.contains("page on controllers") && !scaffold.contains("fencedlock init"),
+        "{scaffold}"
     );
-    let scaffold = input(&[pod]).scaffold(&options(false));
+}
+
+#[test]
+fn workload_name_cannot_escape_from_scaffold_comments() {
+    let hostile = deployment("a\n---\nkind: Secret\u{2028}b: c");
+
+    let scaffold = input(&[hostile]).scaffold(&options(false));
+
+    assert!(scaffold.contains("fencedlock init"), "{scaffold}");
     assert!(
         parse(&scaffold).len() == 1 && !scaffold.contains('\u{2028}'),
         "{scaffold}"
