@@ -13,6 +13,7 @@ mod encoding;
 pub mod init_command;
 pub mod inventory;
 pub mod manifests;
+mod migrations;
 pub mod next_step;
 pub mod page;
 pub mod report;

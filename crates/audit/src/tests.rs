@@ -70,7 +70,7 @@ fn audit_results(manifest: &str) -> BTreeSet<String> {
         baseline: None,
         severities: BTreeMap::new(),
     };
-    let result = input.evaluate(&options).0;
+    let result = input.evaluate(&options);
     let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "?".into());
     let locks = result.unclassified.iter().filter_map(|found| {
         let lock = match &found.form {

@@ -181,8 +181,7 @@ fn controller_advice(controller: &KnownController) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use fencedlock_audit::assess::{
-        input::{Assessment, AuditInput, AuditOptions},
-        read,
+        assessment::Assessment, input::AuditInput, lookup::AuditOptions, read,
     };
     use fencedlock_catalog::findings::{Severity, object::SourceLocation};
     use fencedlock_core::api::Verdict;
@@ -237,15 +236,13 @@ spec:
             input.add(read::extract(object, &SourceLocation::default(), &"shop".into()).unwrap());
         }
 
-        input
-            .evaluate(&AuditOptions {
-                now: "2026-12-01T00:00:00Z".parse().unwrap(),
-                soon: SignedDuration::ZERO,
-                is_cluster: false,
-                baseline: None,
-                severities: [].into(),
-            })
-            .0
+        input.evaluate(&AuditOptions {
+            now: "2026-12-01T00:00:00Z".parse().unwrap(),
+            soon: SignedDuration::ZERO,
+            is_cluster: false,
+            baseline: None,
+            severities: [].into(),
+        })
     }
 
     /// The fields that `controller-may-be-blocked` reports.

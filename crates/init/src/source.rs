@@ -8,14 +8,14 @@ use std::{
 };
 
 use fencedlock_audit::{
-    assess::survey::Survey,
     manifests::Exclude,
     scan::{ScanError, config::AuditConfig, files, files::ReadOptions, render::RenderOptions},
 };
 use fencedlock_catalog::systems::Language;
 use fencedlock_core::{api::TokenKind, util::text::plural};
 use fencedlock_source::{
-    Fenceable, GuardedDatabase, LockSite, SourceKind, StoreClients, files::kind_of_text,
+    Fenceable, GuardedDatabase, LockSite, SourceKind, SourceLocks, StoreClients,
+    files::kind_of_text,
 };
 
 use super::{choices::DatabaseType, error::InitError};
@@ -121,7 +121,7 @@ impl SourceLock {
 pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceLock, InitError> {
     let (canonical, text) = check_place(place)?;
     let directories = project_directories(&place.file);
-    let survey = find_sites(
+    let found = find_sites(
         directories
             .last()
             .copied()
@@ -136,7 +136,7 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
     let name = place.file.to_string_lossy();
     let clients = language
         .map(|own| {
-            survey
+            found
                 .clients
                 .of_file(own, name.trim_start_matches("./"), &text)
         })
@@ -165,8 +165,8 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
         files: read_files(&place.file, &directories),
     };
 
-    if let Some(site) = survey.sites.iter().find(is_here) {
-        let others = same_lock(site, &survey.sites, &directories);
+    if let Some(site) = found.sites.iter().find(is_here) {
+        let others = same_lock(site, &found.sites, &directories);
         return Ok(SourceLock {
             name: site.name.clone().filter(|name| !name.is_empty()),
             wrapper: site.wrapper.clone(),
@@ -184,8 +184,8 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
     }
 
     // A hold in a helper fences all of its callers.
-    let in_helper = survey.internals.iter().filter(is_here).find_map(|call| {
-        let callers: Vec<_> = survey
+    let in_helper = found.internals.iter().filter(is_here).find_map(|call| {
+        let callers: Vec<_> = found
             .sites
             .iter()
             .filter(|site| site.helpers.contains(&call.own))
@@ -198,7 +198,7 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
     }
 
     Ok(SourceLock {
-        not_found: Some(not_found(place, survey.sites.iter().filter(is_in_file))),
+        not_found: Some(not_found(place, found.sites.iter().filter(is_in_file))),
         ..unknown
     })
 }
@@ -330,7 +330,7 @@ fn has_build_file(directory: &Path) -> bool {
 }
 
 /// Searches a whole project, because a call may take its lock through a function in another file.
-fn find_sites(root: &Path) -> Result<Survey, ScanError> {
+fn find_sites(root: &Path) -> Result<SourceLocks, ScanError> {
     let config = AuditConfig::read(None)?;
     let patterns = config.patterns();
     let options = ReadOptions {
@@ -345,7 +345,7 @@ fn find_sites(root: &Path) -> Result<Survey, ScanError> {
         },
     };
 
-    Ok(files::read(&[root.to_string_lossy().into_owned()], &options)?.1)
+    Ok(files::read(&[root.to_string_lossy().into_owned()], &options)?.source)
 }
 
 fn not_found<'a>(place: &SourceRef, in_file: impl Iterator<Item = &'a LockSite>) -> String {

@@ -16,7 +16,8 @@ use serde_json::Value;
 use super::{
     identity::{self, Subject},
     label::tidy,
-    site::{CallReference, LockSite},
+    migrations::CallReference,
+    site::LockSite,
 };
 
 /// The identities of the locks that an entry matches.

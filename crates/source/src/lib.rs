@@ -8,7 +8,7 @@
 //!
 //! `sites` describes each result as a `site`, with its `identity`, its `expiry` and its `faults`. `fencing` says
 //! whether it can be fenced, from its `api` and the `clients` among its imports and `dependencies`. `entries`
-//! matches baselines and annotations, whose earlier form uses a `label`.
+//! matches baselines and annotations. `migrations` has their earlier form, which uses a `label`.
 //!
 //! `files` selects the files, `lexer` finds comments and strings, `syntax` finds arguments and scopes,
 //! `function` finds parameters and bodies, and `declarations` and `lookup` find the types and values of names.
@@ -33,6 +33,7 @@ mod label;
 mod lexer;
 mod lookup;
 mod mentions;
+mod migrations;
 mod name;
 mod names;
 mod patterns;
@@ -54,10 +55,11 @@ pub use dependencies::is_dependency_file;
 pub use entries::SiteDeclaration;
 pub use fencing::{Fenceable, GuardedDatabase};
 pub use files::{SourceKind, classify};
+pub use migrations::CallReference;
 pub use patterns::Patterns;
 pub use patterns::Wrapper;
 pub use possible::{PossibleKind, PossibleLock, PossibleSite};
 pub use resolve::resolve;
 pub use scan::scan;
 pub use scan::{FileScan, is_minified, with_newlines};
-pub use site::{CallReference, LockSite};
+pub use site::{LockSite, SourceLocks};

@@ -1,6 +1,6 @@
 //! A call that takes a lock, and its findings.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use fencedlock_catalog::{
     findings::{
@@ -16,6 +16,7 @@ use super::{
     clients::{ProjectClients, StoreClients},
     fencing::Fenceable,
     identity::{Alternative, Subject},
+    migrations::CallReference,
     possible::PossibleLock,
 };
 
@@ -29,30 +30,9 @@ pub struct SourceLocks {
     /// The possible locks, the most likely first.
     pub possible: Vec<PossibleLock>,
     pub clients: ProjectClients,
-    /// The findings for the entries of `wrappers` and `notLocks` that match nothing.
-    pub unmatched_settings: Vec<LocatedFinding>,
-}
-
-/// Identifies a call in the annotations, baselines and SARIF fingerprints of earlier releases.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CallReference {
-    pub file: Arc<str>,
-    pub label: Option<String>,
-    pub function: Option<String>,
-}
-
-impl std::fmt::Display for CallReference {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self
-            .label
-            .as_ref()
-            .filter(|label| !label.contains(','))
-            .or(self.function.as_ref())
-        {
-            Some(label) => write!(f, "{}#{label}", self.file),
-            None => f.write_str(&self.file),
-        }
-    }
+    /// The findings for the entries of `wrappers` and `notLocks` that match nothing, and for the entries of
+    /// annotations that match several locks.
+    pub entry_findings: Vec<LocatedFinding>,
 }
 
 /// A place in source code that takes a lock.

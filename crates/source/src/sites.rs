@@ -16,7 +16,8 @@ use super::{
     faults::Faults,
     helpers::CallKind,
     identity::{self, Alternative, Subject},
-    site::{CallReference, LockSite},
+    migrations::CallReference,
+    site::LockSite,
 };
 
 pub(super) struct Sites<'a, 'c> {

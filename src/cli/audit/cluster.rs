@@ -37,7 +37,6 @@ pub(super) fn gather(
         Ok(AuditInput::from_cluster(
             reader.describe(),
             items,
-            &reader.times,
             &installation,
             Timestamp::now(),
         ))

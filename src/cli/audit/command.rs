@@ -8,8 +8,8 @@ use std::{
 };
 
 use fencedlock_audit::{
-    assess::{lookup::AuditOptions, project::Project, survey::Survey},
-    baseline::{Baseline, StoredBaseline},
+    assess::{lookup::AuditOptions, project::Project},
+    baseline::Baseline,
     manifests::Exclude,
     next_step::path,
     report::{AuditReport, TerminalStyle},
@@ -190,16 +190,16 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     check_arguments(args)?;
 
     let config = AuditConfig::read(args.config.as_deref())?;
-    let (baseline, stored) = read_baseline(args, &config)?.unzip();
+    let baseline = read_baseline(args, &config)?;
     let options = AuditOptions {
         now: args.as_of.unwrap_or_else(Timestamp::now),
         soon: config.expiry_warning(),
         is_cluster: args.cluster,
+        severities: severities(args, &config, baseline.as_ref()),
         baseline,
-        severities: severities(args, &config, stored.as_ref()),
     };
 
-    let ((mut result, coverages), survey) = if args.cluster {
+    let mut result = if args.cluster {
         let input = cluster(
             args.context.as_ref(),
             args.namespace.as_ref(),
@@ -208,37 +208,36 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         if args.scaffold {
             return print_scaffold(&input.scaffold(&options));
         }
-        (input.evaluate(&options), Survey::default())
+        input.evaluate(&options)
     } else {
         let namespace = args
             .namespace
             .as_deref()
             .or(config.namespace.as_deref())
             .unwrap_or("default");
-        let (project, survey) = read_files(args, &config, namespace)?;
+        let project = read_files(args, &config, namespace)?;
         if args.scaffold {
-            return print_scaffold(&project.scaffold(&survey, namespace, &options));
+            return print_scaffold(&project.scaffold(namespace, &options));
         }
-        (project.evaluate(&survey, &options), survey)
+        project.evaluate(&options)
     };
 
-    if let (Some(stored), Some(baseline)) = (&stored, &options.baseline) {
-        stored.limit_to_environments(
-            baseline,
+    if let Some(baseline) = &options.baseline {
+        baseline.limit_to_environments(
             &mut result.findings,
-            &coverages.environments,
+            &result.environments,
             &args.paths,
             options.now,
         );
     }
 
     if let Some(path) = &args.write_baseline {
-        let baseline = baseline_file::write(path, &result, &coverages.environments, &args.paths)?;
+        let baseline = baseline_file::write(path, &result, &args.paths)?;
         writeln!(
             io::stdout(),
             "Wrote {} and {} to {}: commit it, and pass it with --baseline and --fail-on warning",
             plural(baseline.locks.len(), "lock"),
-            plural(baseline.findings.len(), "finding"),
+            plural(baseline.without_environments().findings.len(), "finding"),
             path.display()
         )?;
         return Ok(0);
@@ -246,8 +245,6 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 
     let report = AuditReport {
         result: &result,
-        coverages: &coverages,
-        survey: &survey,
         options: &options,
     };
     write_report(args, &report)?;
@@ -272,10 +269,7 @@ fn check_arguments(args: &Args) -> Result<(), Failure> {
 }
 
 /// Reads the baseline, unless there is none or the audit writes a new one.
-fn read_baseline(
-    args: &Args,
-    config: &AuditConfig,
-) -> Result<Option<(Baseline, StoredBaseline)>, Failure> {
+fn read_baseline(args: &Args, config: &AuditConfig) -> Result<Option<Baseline>, Failure> {
     let configured = config.baseline.as_deref().map(Path::new);
 
     match args.baseline.as_deref().or(configured) {
@@ -288,10 +282,10 @@ fn read_baseline(
 fn severities(
     args: &Args,
     config: &AuditConfig,
-    baseline: Option<&StoredBaseline>,
+    baseline: Option<&Baseline>,
 ) -> BTreeMap<String, Option<Severity>> {
     let mut severities = config.severities();
-    if baseline.is_some_and(|stored| baseline_file::is_partial_audit(stored, &args.paths)) {
+    if baseline.is_some_and(|baseline| baseline_file::is_partial_audit(baseline, &args.paths)) {
         severities.insert(CRITICAL_LOCK_GONE.id.to_owned(), Some(Severity::Info));
     }
     severities
@@ -314,11 +308,7 @@ fn print_scaffold(manifests: &str) -> Result<u8, Failure> {
     Ok(0)
 }
 
-fn read_files(
-    args: &Args,
-    config: &AuditConfig,
-    namespace: &str,
-) -> Result<(Project, Survey), Failure> {
+fn read_files(args: &Args, config: &AuditConfig, namespace: &str) -> Result<Project, Failure> {
     let patterns = config.patterns();
     let options = ReadOptions {
         exclude: &Exclude::new(&[args.exclude.as_slice(), config.exclude.as_slice()].concat())?,

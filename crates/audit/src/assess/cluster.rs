@@ -1,53 +1,27 @@
-//! The facts about a cluster that an [`AuditItem`] has no field for: the state of its installation, and the
-//! times and problems of its statuses.
+//! Checks whether the statuses in a cluster can still be trusted, and dates the findings that come from them.
 
 use std::collections::{BTreeMap, HashMap};
 
-use fencedlock_catalog::findings::object::ObjectId;
-use fencedlock_core::{
-    api::{Problem, RefusalGroup},
-    util::text::truncate_to_seconds,
+use fencedlock_catalog::findings::{
+    Rule, catalogue as rule,
+    object::{LocatedFinding, ObjectId},
 };
-use fencedlock_rules::installation::{
-    Installation, Note, guard::AdmissionGuard, heartbeat::status_written_at,
-};
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry, jiff::Timestamp};
-use serde::Deserialize;
-use serde_json::Value;
+use fencedlock_core::util::text::truncate_to_seconds;
+use fencedlock_rules::installation::{Installation, Note, guard::AdmissionGuard};
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
-use super::{accounts::ByName, read::AuditItem};
+use super::{accounts::Boundaries, read::AuditItem};
 
-/// The times and the problems in the status of a lock or boundary.
-#[derive(Clone, Debug)]
-pub struct StatusTimes {
-    /// A boundary's `status.checkedAt`.
-    checked_at: Option<Timestamp>,
-    written_at: Option<Timestamp>,
-    /// A lock's `status.problems`.
-    problems: Vec<Problem>,
-    /// A boundary's `status.refusals`.
-    refusals: Vec<RefusalGroup>,
-}
-
-impl StatusTimes {
-    pub fn of(object: &Value) -> Self {
-        let entries = Vec::<ManagedFieldsEntry>::deserialize(&object["metadata"]["managedFields"]);
-        let status = &object["status"];
-
-        let is_lock = object["spec"].get("lockRef").is_none();
-
-        Self {
-            problems: if is_lock {
-                Vec::deserialize(&status["problems"]).unwrap_or_default()
-            } else {
-                Vec::new()
-            },
-            refusals: Vec::deserialize(&status["refusals"]).unwrap_or_default(),
-            checked_at: Timestamp::deserialize(&status["checkedAt"]).ok(),
-            written_at: status_written_at(&entries.unwrap_or_default()),
-        }
-    }
-}
+/// The rules that report the result of the operator's check of a boundary.
+const FROM_CHECKS: [&Rule; 7] = [
+    &rule::BOUNDARY_VIOLATED,
+    &rule::BOUNDARY_NOT_PROVEN,
+    &rule::BOUNDARY_INVALID,
+    &rule::PROOF_EXPIRED,
+    &rule::RECEIVER_CANNOT_ENFORCE,
+    &rule::SERVICE_ACCOUNT_NOT_ENROLLED,
+    &rule::SERVICE_ACCOUNT_SHARED,
+];
 
 /// The admission guard that each boundary's status relies on.
 pub fn admission_guards<'a>(
@@ -83,68 +57,54 @@ pub fn admission_guards<'a>(
     guards.collect()
 }
 
-/// What a cluster audit reports in addition to its objects.
-#[derive(Debug, Default)]
-pub(super) struct ClusterFacts {
-    pub(super) notes: Vec<Note>,
-    /// When each boundary was checked.
-    pub(super) checked_at: ByName<Timestamp>,
-    /// The recorded problems of each lock that has any.
-    pub(super) problems: ByName<Vec<Problem>>,
-    /// The history of refusals of each boundary that has one.
-    pub(super) refusals: ByName<Vec<RefusalGroup>>,
+/// Withdraws the verdicts of the boundaries whose guards are not in force. That counts as a check at `now`.
+pub(super) fn withdraw_verdicts(
+    items: &mut [AuditItem],
+    installation: &Installation,
+    now: Timestamp,
+) {
+    let guards = admission_guards(items.iter());
+    for item in items {
+        if let AuditItem::Boundary(declared) = item
+            && let Some(guard) = guards.get(&declared.id)
+            && let Some(status) = declared
+                .object
+                .as_mut()
+                .and_then(|object| object.status.as_mut())
+            && installation.correct(guard, status)
+        {
+            status.checked_at = Some(Time(truncate_to_seconds(now)));
+        }
+    }
 }
 
-impl ClusterFacts {
-    /// Collects the facts, and withdraws the verdicts of the boundaries in `items` whose guards are not in
-    /// force.
-    pub(super) fn reconcile(
-        items: &mut [AuditItem],
-        times: &HashMap<ObjectId, StatusTimes>,
-        installation: &Installation,
-        now: Timestamp,
-    ) -> Self {
-        let name = |id: &ObjectId| (id.namespace.clone(), id.name.clone());
-        let mut checked_at: ByName<_> = times
-            .iter()
-            .filter_map(|(id, times)| Some((name(id), times.checked_at?)))
-            .collect();
+/// The notes on the operators that serve the namespaces of the locks and boundaries.
+pub(super) fn notes(items: &[AuditItem], installation: &Installation) -> Vec<Note> {
+    let mut namespaces = BTreeMap::<_, Option<_>>::new();
+    for item in items {
+        let (id, written_at) = match item {
+            AuditItem::Lock(lock) => (&lock.id, lock.status_written_at),
+            AuditItem::Boundary(boundary) => (&boundary.id, boundary.status_written_at),
+            AuditItem::Fact(_) | AuditItem::Wrong(_) => continue,
+        };
+        let latest = namespaces.entry(&*id.namespace).or_default();
+        *latest = written_at.max(*latest);
+    }
 
-        let guards = admission_guards(items.iter());
-        for item in items {
-            if let AuditItem::Boundary(declared) = item
-                && let Some(guard) = guards.get(&declared.id)
-                && let Some(status) = declared
-                    .object
-                    .as_mut()
-                    .and_then(|object| object.status.as_mut())
-                && installation.correct(guard, status)
-            {
-                checked_at.insert(name(&declared.id), truncate_to_seconds(now));
-            }
-        }
+    installation.notes(&namespaces)
+}
 
-        let mut namespaces = BTreeMap::<_, Option<_>>::new();
-        for (id, times) in times {
-            let latest = namespaces.entry(&*id.namespace).or_default();
-            *latest = times.written_at.max(*latest);
-        }
-
-        let problems = times.iter().filter(|(_, times)| !times.problems.is_empty());
-        let problems = problems
-            .map(|(id, times)| (name(id), times.problems.clone()))
-            .collect();
-
-        let refusals = times.iter().filter(|(_, times)| !times.refusals.is_empty());
-        let refusals = refusals
-            .map(|(id, times)| (name(id), times.refusals.clone()))
-            .collect();
-
-        Self {
-            notes: installation.notes(&namespaces),
-            checked_at,
-            problems,
-            refusals,
+/// Gives each finding that comes from a boundary's status the time of that boundary's last check.
+pub(super) fn date_findings(findings: &mut [LocatedFinding], boundaries: &Boundaries) {
+    for LocatedFinding {
+        object, finding, ..
+    } in findings
+    {
+        if FROM_CHECKS.contains(&finding.rule) {
+            let boundary =
+                boundaries.get(&(object.namespace.clone(), finding.about.as_str().into()));
+            let status = boundary.and_then(|boundary| boundary.object.as_ref()?.status.as_ref());
+            finding.checked_at = status.and_then(|status| Some(status.checked_at.as_ref()?.0));
         }
     }
 }

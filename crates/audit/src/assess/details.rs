@@ -5,8 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryType, BoundaryVerdict, Fence, FencedLockStatus, OwnerStatus, OwnerTerm,
-        RefusedWrites, WriteBoundaryStatus,
+        BoundaryType, BoundaryVerdict, Coverage, Fence, FencedLockStatus, KeyFences, OwnerStatus,
+        OwnerTerm, RefusalGroup, RefusedWrites, WriteBoundaryStatus,
     },
     epoch::Epoch,
 };
@@ -16,7 +16,7 @@ use k8s_openapi::jiff::Timestamp;
 use super::lookup::{DeclarationIndex, LookupKey};
 
 /// The evaluation result for one required boundary of a lock.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct EvaluatedBoundary {
     /// The boundary's name.
     pub name: Box<str>,
@@ -27,6 +27,14 @@ pub struct EvaluatedBoundary {
     pub proven_at: Option<Timestamp>,
     /// The fence and the refused writes that the operator observed. Cluster audits only.
     pub seen: Option<Box<FenceActivity>>,
+    /// What the guard covers, where that is known.
+    pub coverage: Option<Box<Coverage>>,
+    /// The fences per key, if the boundary's database issues epochs. Cluster audits only.
+    pub keys: Option<KeyFences>,
+    /// The time of the operator's last check. Cluster audits only.
+    pub checked_at: Option<Timestamp>,
+    /// The history of the writes that the boundary refused. Cluster audits only.
+    pub refusals: Vec<RefusalGroup>,
 }
 
 /// A boundary's fence and refused writes, as recorded by the operator.
@@ -71,12 +79,17 @@ pub(super) fn summarize_boundaries(
             BoundaryLookup::Present(present) => Some(present),
             _ => None,
         };
-        let declared = index
-            .boundaries
-            .get(&(name.0.clone(), required.name.as_str().into()));
+        let key = (name.0.clone(), required.name.as_str().into());
+        let declared = index.boundaries.get(&key);
         let status = declared
             .filter(|_| is_cluster && present.is_some())
             .and_then(|declared| declared.object.as_ref()?.status.as_deref());
+
+        let predicted = index
+            .predicted_coverage
+            .get(&key)
+            .filter(|_| present.is_some());
+        let coverage = status.map_or(predicted, |status| status.coverage.as_ref());
 
         EvaluatedBoundary {
             name: required.name.into(),
@@ -89,6 +102,12 @@ pub(super) fn summarize_boundaries(
                 )
             }),
             seen: status.and_then(fence_activity),
+            coverage: coverage.cloned().map(Box::new),
+            keys: status.and_then(|status| status.keys),
+            checked_at: status.and_then(|status| Some(status.checked_at.as_ref()?.0)),
+            refusals: status
+                .map(|status| status.refusals.clone())
+                .unwrap_or_default(),
         }
     };
 

@@ -5,32 +5,29 @@
 //!
 //! Start with [`AuditInput`].
 
-use std::collections::{BTreeMap, HashMap, HashSet, btree_map::Entry};
+use std::collections::{BTreeMap, HashSet, btree_map::Entry};
 
 use fencedlock_catalog::findings::{
     AuditFinding, Severity, catalogue as rule,
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
 use fencedlock_core::api::LockClass;
-use fencedlock_rules::installation::Installation;
+use fencedlock_rules::installation::{Installation, Note};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    accounts::{Boundaries, FencedAccounts, Locks},
-    cluster::{ClusterFacts, StatusTimes},
-    coverage::Coverages,
-    lookup::{DeclarationIndex, LookupKey},
+    accounts::{Boundaries, ByName, FencedAccounts, Locks},
+    assessment::{Assessment, EvaluatedLock},
+    cluster, coverage,
+    lookup::{AuditOptions, DeclarationIndex, LookupKey},
     read::{AuditItem, Declared, LockObject, SpecAndStatus},
     run_commands,
     verdicts::{assess_boundary, assess_lock, record_findings},
 };
-pub use super::{
-    lookup::AuditOptions,
-    verdicts::{Assessment, EvaluatedLock},
-};
 use crate::{
     baseline::Baseline,
-    inventory::{Declarations, Inventory, InventoryResult, WorkloadTraits, scaffold},
+    inventory::{Declarations, Inventory, InventoryResult, scaffold},
+    migrations,
 };
 
 /// The input of an audit: all collected objects.
@@ -41,31 +38,25 @@ pub struct AuditInput {
     boundaries: Boundaries,
     inventory: Inventory,
     findings: Vec<LocatedFinding>,
-    cluster: ClusterFacts,
+    /// The notes on a cluster's operators.
+    notes: Vec<Note>,
 }
 
 impl AuditInput {
-    /// Creates an empty input for a cluster audit. `scope` is a human-readable description of the cluster and
-    /// the part that is audited.
-    pub fn at_cluster(scope: String) -> Self {
-        Self {
-            scope: Some(scope),
-            ..Self::default()
-        }
-    }
-
-    /// Creates the input for a cluster's objects, whose installation was read at `now`.
+    /// Creates the input for a cluster's objects, whose installation was read at `now`. `scope` is a human-readable
+    /// description of the cluster and the part that is audited.
     pub fn from_cluster(
         scope: String,
         mut items: Vec<AuditItem>,
-        times: &HashMap<ObjectId, StatusTimes>,
         installation: &Installation,
         now: Timestamp,
     ) -> Self {
-        let cluster = ClusterFacts::reconcile(&mut items, times, installation, now);
+        cluster::withdraw_verdicts(&mut items, installation, now);
+
         let mut input = Self {
-            cluster,
-            ..Self::at_cluster(scope)
+            scope: Some(scope),
+            notes: cluster::notes(&items, installation),
+            ..Self::default()
         };
         for item in items {
             input.add(item);
@@ -94,66 +85,56 @@ impl AuditInput {
         }
     }
 
-    /// Computes the verdicts and findings for all collected objects, and the coverage of each boundary.
-    pub fn evaluate(self, options: &AuditOptions) -> (Assessment, Coverages) {
-        let (mut result, coverages) = self.evaluate_objects(options);
-        finish(&mut result, &coverages, options);
-        (result, coverages)
+    /// Computes the verdicts and findings for all collected objects.
+    pub fn evaluate(self, options: &AuditOptions) -> Assessment {
+        let mut result = self.evaluate_objects(options);
+        finish(&mut result, options);
+        result
     }
 
     /// Generates a manifest for each undeclared lock.
     pub fn scaffold(self, options: &AuditOptions) -> String {
         let inventory = self.inventory.clone();
-        let (result, coverages) = self.evaluate(options);
-        scaffold::manifests(&result.unclassified, &inventory, &coverages.traits, &[], "")
+        let result = self.evaluate(options);
+        scaffold::manifests(&result.unclassified, &inventory, &[], "")
     }
 
     /// Evaluates the objects, without the steps of [`finish`].
-    pub(super) fn evaluate_objects(self, options: &AuditOptions) -> (Assessment, Coverages) {
+    pub(super) fn evaluate_objects(self, options: &AuditOptions) -> Assessment {
         let Self {
             scope,
             locks,
             boundaries,
             inventory,
             findings,
-            cluster,
+            notes,
         } = self;
 
         let accounts = FencedAccounts::new(&locks, &boundaries, &inventory);
-        let mut coverages = if options.is_cluster {
-            Coverages::recorded(
-                &locks,
-                &boundaries,
-                cluster.checked_at,
-                cluster.problems,
-                cluster.refusals,
-            )
+        let predicted = if options.is_cluster {
+            ByName::new()
         } else {
-            Coverages::evaluate(&locks, &boundaries, &accounts, &inventory)
+            coverage::predict(&locks, &boundaries, &accounts, &inventory)
         };
 
         let mut result = Assessment {
             scope,
             findings,
-            is_old: cluster.notes.iter().any(|note| note.is_outage),
-            unread: cluster.notes.into_iter().map(|note| note.text).collect(),
+            is_old: notes.iter().any(|note| note.is_outage),
+            unread: notes.into_iter().map(|note| note.text).collect(),
             ..Assessment::default()
         };
 
-        let index = DeclarationIndex::new(&locks, &boundaries, &coverages, &accounts, options);
-        let mut fencings = BTreeMap::new();
+        let index = DeclarationIndex::new(&locks, &boundaries, &predicted, &accounts, options);
         for (name, lock) in &locks {
-            fencings.extend(
-                assess_lock(name, lock, &index, options, &mut result)
-                    .map(|found| (name.clone(), found)),
-            );
+            assess_lock(name, lock, &index, options, &mut result);
         }
         for (name, boundary) in &boundaries {
             assess_boundary(name, boundary, &index, options, &mut result.findings);
         }
-
-        coverages.locks = fencings;
-        coverages.transitions = inventory.lease_transitions();
+        if options.is_cluster {
+            cluster::date_findings(&mut result.findings, &boundaries);
+        }
 
         let mut declared = Declarations::default();
         for ((namespace, _), lock) in &locks {
@@ -171,24 +152,19 @@ impl AuditInput {
         // These take most of the memory and are no longer needed.
         drop((boundaries, locks));
 
-        let detected = inventory.detect(&declared, options.is_cluster, &mut coverages.traits);
-        add_detected(&mut result, detected, &coverages.traits, options);
+        let detected = inventory.detect(&declared, options.is_cluster);
+        add_detected(&mut result, detected, options);
 
-        (result, coverages)
+        result
     }
 }
 
 /// Adds the locks that the inventory detected, and their findings, to `result`.
-fn add_detected(
-    result: &mut Assessment,
-    detected: InventoryResult,
-    traits: &WorkloadTraits,
-    options: &AuditOptions,
-) {
+fn add_detected(result: &mut Assessment, detected: InventoryResult, options: &AuditOptions) {
     let undeclared = detected
         .unclassified
         .iter()
-        .map(|lock| lock.locate(lock.finding_with(traits.may_be_off(lock))));
+        .map(|lock| lock.locate(lock.finding()));
     for (object, place, suppressions, finding) in detected.findings.into_iter().chain(undeclared) {
         record_findings(
             &mut result.findings,
@@ -203,10 +179,11 @@ fn add_detected(
     result.unclassified = detected.unclassified;
     result.classified = detected.classified;
     result.workloads = detected.workloads;
+    result.traits = detected.traits;
 }
 
 /// Applies the configured severities and the baseline, and sorts the findings.
-pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &AuditOptions) {
+pub(super) fn finish(result: &mut Assessment, options: &AuditOptions) {
     let removed = options
         .baseline
         .iter()
@@ -219,13 +196,17 @@ pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &A
         .retain_mut(|located| apply_severity(located, &options.severities));
     result.off = total - result.findings.len();
 
-    if let Some(mut baseline) = options.baseline.clone() {
-        baseline.raise(
-            result
-                .findings
-                .iter()
-                .filter(|found| coverages.traits.is_disabled_election(found)),
+    if let Some(mut baseline) = options
+        .baseline
+        .as_ref()
+        .map(Baseline::without_environments)
+    {
+        migrations::severities::raise_disabled_elections(
+            &mut baseline,
+            &result.findings,
+            &result.traits,
         );
+
         let baseline = &baseline;
         let outdated = baseline
             .outdated(&result.findings, options.now)

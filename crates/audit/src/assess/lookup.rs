@@ -6,7 +6,7 @@ use std::{
 };
 
 use fencedlock_catalog::findings::Severity;
-use fencedlock_core::api::{WriteBoundarySpec, WriteBoundaryStatus, kinds::is_built_in};
+use fencedlock_core::api::{Coverage, WriteBoundarySpec, WriteBoundaryStatus, kinds::is_built_in};
 use fencedlock_rules::{
     boundary, evidence,
     evidence::{Evidence, LockState},
@@ -21,8 +21,7 @@ use fencedlock_rules::{
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::{
-    accounts::{Boundaries, FencedAccount, FencedAccounts, Locks},
-    coverage::Coverages,
+    accounts::{Boundaries, ByName, FencedAccount, FencedAccounts, Locks},
     read::{BoundaryObject, Declared, LockObject},
     shared_tables,
 };
@@ -49,7 +48,8 @@ pub(super) type LookupKey = (Arc<str>, Arc<str>);
 pub(super) struct DeclarationIndex<'a> {
     pub(super) locks: &'a Locks,
     pub(super) boundaries: &'a Boundaries,
-    coverages: &'a Coverages,
+    /// Empty in a cluster, where each boundary's status has its coverage.
+    pub(super) predicted_coverage: &'a ByName<Coverage>,
     pub(super) accounts: &'a FencedAccounts,
     by_lock: HashMap<(&'a str, &'a str), Vec<&'a LookupKey>>,
     /// The oldest lock on each Lease.
@@ -77,7 +77,7 @@ impl<'a> DeclarationIndex<'a> {
     pub(super) fn new(
         locks: &'a Locks,
         boundaries: &'a Boundaries,
-        coverages: &'a Coverages,
+        predicted_coverage: &'a ByName<Coverage>,
         accounts: &'a FencedAccounts,
         options: &'a AuditOptions,
     ) -> Self {
@@ -122,7 +122,7 @@ impl<'a> DeclarationIndex<'a> {
         Self {
             locks,
             boundaries,
-            coverages,
+            predicted_coverage,
             accounts,
             by_lock,
             first_on_lease,
@@ -285,10 +285,8 @@ fn resolve_boundary(
         return BoundaryLookup::Malformed(first_error(declared));
     };
 
-    let account = index
-        .accounts
-        .0
-        .get(&(declared.id.namespace.clone(), declared.id.name.clone()));
+    let key = (declared.id.namespace.clone(), declared.id.name.clone());
+    let account = index.accounts.0.get(&key);
     let mut evaluation = evaluate_boundary(
         boundary,
         account,
@@ -297,11 +295,7 @@ fn resolve_boundary(
         options,
     );
 
-    if let Some(coverage) = index
-        .coverages
-        .get(&declared.id.namespace, &declared.id.name)
-        .filter(|_| !options.is_cluster)
-    {
+    if let Some(coverage) = index.predicted_coverage.get(&key) {
         evaluation =
             boundary::with_predicted_coverage(evaluation, &boundary.spec, coverage, options.now);
     }

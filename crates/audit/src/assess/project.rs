@@ -15,21 +15,23 @@ use fencedlock_catalog::findings::{
     Severity,
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
+use fencedlock_core::api::Coverage;
+use fencedlock_source::SourceLocks;
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    coverage::Coverages,
+    assessment::{Assessment, EvaluatedLock},
+    file_summary::FileSummary,
     input::{AuditInput, finish, locate_in_baseline},
-    lookup::AuditOptions,
+    lookup::{AuditOptions, LookupKey},
     read::AuditItem,
-    source_baseline,
-    survey::Survey,
-    verdicts::{Assessment, EvaluatedLock, record_findings},
+    verdicts::record_findings,
 };
 use crate::{
-    baseline::{BaselineEntry, Environments, finding_key, subject},
+    baseline::{Baseline, BaselineEntry, Environments, finding_key, subject},
     init_command::finding_with_command,
-    inventory::{Inventory, scaffold},
+    inventory::{DetectedLock, Inventory, scaffold},
+    migrations::source_entries,
 };
 
 /// Objects that are deployed together.
@@ -40,23 +42,30 @@ pub(crate) struct Environment {
     pub(crate) items: Vec<AuditItem>,
 }
 
-/// The objects in a project's files.
+/// The contents of a project's files.
 #[derive(Debug, Default)]
 pub struct Project {
     pub(crate) environments: Vec<Environment>,
     /// The manifests outside hidden directories, without any rendering. Empty if there is one environment.
     pub(crate) as_written: Vec<AuditItem>,
+    /// The locks in source code.
+    pub source: SourceLocks,
+    pub(crate) files: FileSummary,
 }
 
 impl Project {
     /// Computes the verdicts and findings of all environments, and of the lock sites in source code.
-    pub fn evaluate(mut self, survey: &Survey, options: &AuditOptions) -> (Assessment, Coverages) {
+    pub fn evaluate(mut self, options: &AuditOptions) -> Assessment {
         let is_rendered = self.environments.len() > 1;
         let environments = self.names_of_environments();
         let origins = Origins::new(&self.as_written);
-        let written = input(self.as_written).evaluate_objects(options).0;
+        let written = input(self.as_written).evaluate_objects(options);
 
         let mut options = options.clone();
+        options.baseline = options
+            .baseline
+            .as_ref()
+            .map(Baseline::without_environments);
         if let Some(baseline) = &mut options.baseline {
             let locks = self
                 .environments
@@ -68,14 +77,17 @@ impl Project {
             baseline.rename_locks(locks.map(|(id, place)| (origins.of(id, place), id)));
         }
 
-        let (mut result, mut coverages) = if is_rendered {
+        let mut result = if is_rendered {
             evaluate_each(&self.environments, environments, &options)
         } else {
             let items = self.environments.pop().unwrap_or_default().items;
-            let (result, mut coverages) = input(items).evaluate_objects(&options);
-            coverages.environments = environments;
-            (result, coverages)
+            Assessment {
+                environments,
+                ..input(items).evaluate_objects(&options)
+            }
         };
+        result.source = self.source;
+        result.files = self.files;
 
         let as_written = |found: &LocatedFinding| {
             BaselineEntry::for_object(origins.of(&found.object, &found.place), found)
@@ -90,7 +102,7 @@ impl Project {
             .findings
             .iter()
             .map(|found| (found, origins.of(&found.object, &found.place)));
-        coverages.environments.record_origins(objects, &written);
+        result.environments.record_origins(objects, &written);
 
         let written_errors: BTreeSet<_> = written.iter().collect();
         for found in result
@@ -103,9 +115,10 @@ impl Project {
             }
         }
 
-        record_source_findings(&mut result.findings, survey, options.now);
+        record_source_findings(&mut result.findings, &result.source, options.now);
         if let Some(baseline) = &mut options.baseline {
-            let ambiguous = source_baseline::identify(baseline, survey).into_iter();
+            let tests = result.files.test_files();
+            let ambiguous = source_entries::identify(baseline, &result.source, &tests).into_iter();
             result.findings.extend(
                 ambiguous.map(|finding| locate_in_baseline(baseline, ObjectId::default(), finding)),
             );
@@ -118,8 +131,8 @@ impl Project {
             );
         }
 
-        finish(&mut result, &coverages, &options);
-        (result, coverages)
+        finish(&mut result, &options);
+        result
     }
 
     fn names_of_environments(&self) -> Environments {
@@ -136,7 +149,7 @@ impl Project {
     }
 
     /// Generates a manifest for each undeclared lock. Locks in source code are declared in `namespace`.
-    pub fn scaffold(self, survey: &Survey, namespace: &str, options: &AuditOptions) -> String {
+    pub fn scaffold(mut self, namespace: &str, options: &AuditOptions) -> String {
         let mut inventory = Inventory::default();
         for item in self
             .environments
@@ -147,22 +160,22 @@ impl Project {
                 inventory.add((**fact).clone());
             }
         }
-        let (result, coverages) = self.evaluate(&Survey::default(), options);
-        scaffold::manifests(
-            &result.unclassified,
-            &inventory,
-            &coverages.traits,
-            &survey.sites,
-            namespace,
-        )
+
+        let sites = std::mem::take(&mut self.source).sites;
+        let result = self.evaluate(options);
+        scaffold::manifests(&result.unclassified, &inventory, &sites, namespace)
     }
 }
 
 /// Adds the findings of the sites. A fault is reported once for each lock.
-fn record_source_findings(recorded: &mut Vec<LocatedFinding>, survey: &Survey, now: Timestamp) {
+fn record_source_findings(
+    recorded: &mut Vec<LocatedFinding>,
+    source: &SourceLocks,
+    now: Timestamp,
+) {
     let mut faulty = HashSet::new();
-    let sites = survey.sites.iter().map(|site| (site, true));
-    for (site, is_site) in sites.chain(survey.internals.iter().map(|call| (call, false))) {
+    let sites = source.sites.iter().map(|site| (site, true));
+    for (site, is_site) in sites.chain(source.internals.iter().map(|call| (call, false))) {
         let (suppressions, invalid) = &site.suppressions;
 
         let undeclared =
@@ -182,7 +195,7 @@ fn record_source_findings(recorded: &mut Vec<LocatedFinding>, survey: &Survey, n
         );
     }
 
-    recorded.extend_from_slice(&survey.entry_findings);
+    recorded.extend_from_slice(&source.entry_findings);
 }
 
 fn input(items: impl IntoIterator<Item = AuditItem>) -> AuditInput {
@@ -248,15 +261,15 @@ fn evaluate_each(
     environments: &[Environment],
     mut recorded: Environments,
     options: &AuditOptions,
-) -> (Assessment, Coverages) {
+) -> Assessment {
     let identities = |environment| identities(environment).collect::<HashSet<_>>();
     let ids: Vec<_> = environments.iter().map(identities).collect();
 
     let mut merged = Assessment::default();
-    let mut coverages = Coverages::default();
     let mut findings: BTreeMap<_, (LocatedFinding, Vec<Option<&str>>)> = BTreeMap::new();
     let mut context_findings = Vec::new();
     let mut context_locks = Vec::new();
+    let mut coverages = HashMap::new();
 
     for (index, environment) in environments.iter().enumerate() {
         let context = context(index, environments, &ids);
@@ -264,10 +277,9 @@ fn evaluate_each(
             .iter()
             .filter_map(|item| Some(item.identity()?.0))
             .collect();
-        let (result, own_coverages) =
-            input(context.iter().copied().chain(&environment.items).cloned())
-                .evaluate_objects(options);
-        coverages.extend(own_coverages);
+        let result = input(context.iter().copied().chain(&environment.items).cloned())
+            .evaluate_objects(options);
+        coverages.extend(known_coverage(&result.locks));
 
         for found in result.findings {
             if is_foreign.contains(&found.object) {
@@ -290,6 +302,7 @@ fn evaluate_each(
         merged.unclassified.extend(result.unclassified);
         merged.classified += result.classified;
         merged.workloads += result.workloads;
+        merged.traits.extend(result.traits);
     }
 
     // The workloads of one environment can reveal a problem of a lock that another declares.
@@ -302,7 +315,7 @@ fn evaluate_each(
         recorded.record(&found, &names);
         merged.findings.push(found);
     }
-    coverages.environments = recorded;
+    merged.environments = recorded;
 
     merged.findings.extend(
         context_findings
@@ -311,12 +324,52 @@ fn evaluate_each(
     );
 
     merged.locks = merge_locks(merged.locks, context_locks);
-    merged
-        .unclassified
-        .sort_by(|a, b| (&a.place, &a.object, &a.form).cmp(&(&b.place, &b.object, &b.form)));
-    merged.unclassified.dedup();
+    share_coverage(&mut merged.locks, &coverages);
+    merge_detected(&mut merged.unclassified);
 
-    (merged, coverages)
+    merged
+}
+
+/// The coverage of each boundary that has one.
+fn known_coverage(locks: &[EvaluatedLock]) -> impl Iterator<Item = (LookupKey, Box<Coverage>)> {
+    locks.iter().flat_map(|lock| {
+        lock.boundaries.iter().filter_map(|boundary| {
+            let key = (lock.id.namespace.clone(), Arc::from(&*boundary.name));
+            Some((key, boundary.coverage.clone()?))
+        })
+    })
+}
+
+/// Gives each boundary its coverage from any environment: the workers' RBAC may be in another one than the lock.
+fn share_coverage(locks: &mut [EvaluatedLock], coverages: &HashMap<LookupKey, Box<Coverage>>) {
+    for lock in locks {
+        for boundary in lock
+            .boundaries
+            .iter_mut()
+            .filter(|boundary| boundary.judged.is_some())
+        {
+            let key = (lock.id.namespace.clone(), Arc::from(&*boundary.name));
+            boundary.coverage = coverages.get(&key).cloned();
+        }
+    }
+}
+
+/// Lists each detected lock once, with the database that any environment names for it.
+fn merge_detected(locks: &mut Vec<DetectedLock>) {
+    locks.sort_by(|a, b| (&a.place, &a.object, &a.form).cmp(&(&b.place, &b.object, &b.form)));
+
+    locks.dedup_by(|later, kept| {
+        let is_same = (
+            &later.place,
+            &later.object,
+            &later.form,
+            &later.suppressions,
+        ) == (&kept.place, &kept.object, &kept.form, &kept.suppressions);
+        if is_same {
+            kept.database = later.database.or(kept.database);
+        }
+        is_same
+    });
 }
 
 fn identities(environment: &Environment) -> impl Iterator<Item = &ObjectId> {

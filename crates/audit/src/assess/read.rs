@@ -20,9 +20,9 @@ use fencedlock_core::{
     },
     util::text::{is_dns_label, is_dns_subdomain, shorten},
 };
-use fencedlock_rules::{schema, schema::FieldError};
-use k8s_openapi::jiff::Timestamp;
-use serde::de::DeserializeOwned;
+use fencedlock_rules::{installation::heartbeat::status_written_at, schema, schema::FieldError};
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry, jiff::Timestamp};
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::{
@@ -84,7 +84,7 @@ pub struct Declared<K> {
     pub place: SourceLocation,
     /// The object, or `None` if it fails validation or deserialization.
     pub object: Option<K>,
-    /// Schema validation errors. For a valid boundary, the fields whose validity depends on its lock.
+    /// Schema validation errors.
     pub errors: Vec<FieldError>,
     /// Findings from parsing and validating the document.
     pub findings: Vec<AuditFinding>,
@@ -100,6 +100,8 @@ pub struct Declared<K> {
     pub workloads: Option<String>,
     /// The creation time, for an object from a cluster.
     pub created: Option<Timestamp>,
+    /// The time at which the status was last written, for an object from a cluster.
+    pub status_written_at: Option<Timestamp>,
 }
 
 /// Returns an object's kind, namespace and name.
@@ -175,8 +177,14 @@ pub fn extract(
         "FencedLock" => Some(AuditItem::Lock(Box::new(
             parse_declaration::<FencedLock, _>(value, id, place, rules::lock::field_finding),
         ))),
-        "WriteBoundary" => Some(AuditItem::Boundary(Box::new(parse_boundary(
-            value, id, place,
+        "WriteBoundary" => Some(AuditItem::Boundary(Box::new(parse_declaration::<
+            WriteBoundary,
+            _,
+        >(
+            value,
+            id,
+            place,
+            rules::boundary::field_finding,
         )))),
         other => invalid(format!(
             "kind: {other:?} is not a kind of {GROUP}; use FencedLock or WriteBoundary"
@@ -226,8 +234,7 @@ pub fn nested_declaration_path(value: &Value) -> Option<String> {
         .find_map(|(name, part)| Some(name + &nested_declaration_path(part)?))
 }
 
-// With an alias as their type, rustdoc would hide these two implementations from `make test-api`.
-impl From<FencedLock> for SpecAndStatus<FencedLockSpec, FencedLockStatus> {
+impl From<FencedLock> for LockObject {
     fn from(lock: FencedLock) -> Self {
         Self {
             spec: lock.spec,
@@ -237,7 +244,7 @@ impl From<FencedLock> for SpecAndStatus<FencedLockSpec, FencedLockStatus> {
     }
 }
 
-impl From<WriteBoundary> for SpecAndStatus<WriteBoundarySpec, WriteBoundaryStatus> {
+impl From<WriteBoundary> for BoundaryObject {
     fn from(boundary: WriteBoundary) -> Self {
         Self {
             spec: boundary.spec,
@@ -245,10 +252,6 @@ impl From<WriteBoundary> for SpecAndStatus<WriteBoundarySpec, WriteBoundaryStatu
             generation: boundary.metadata.generation,
         }
     }
-}
-
-fn parse_boundary(value: &Value, id: ObjectId, place: &SourceLocation) -> Declared<BoundaryObject> {
-    parse_declaration::<WriteBoundary, _>(value, id, place, rules::boundary::field_finding)
 }
 
 fn parse_declaration<K: DeserializeOwned, O: From<K>>(
@@ -298,6 +301,7 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
     let spec = &value["spec"];
     let lease = spec["coordinator"]["lease"]["name"].as_str();
     let created = value["metadata"]["creationTimestamp"].as_str();
+    let managed = Vec::<ManagedFieldsEntry>::deserialize(&value["metadata"]["managedFields"]);
     Declared {
         id,
         place: place.clone(),
@@ -308,10 +312,11 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
         lock_ref: named_lock(value).map(str::to_owned),
         class: spec
             .get("class")
-            .and_then(|class| <LockClass as serde::Deserialize>::deserialize(class).ok()),
+            .and_then(|class| LockClass::deserialize(class).ok()),
         lease: lease.map(str::to_owned),
         workloads: workloads.map(str::to_owned),
         created: created.and_then(|time| time.parse().ok()),
+        status_written_at: status_written_at(&managed.unwrap_or_default()),
     }
 }
 
@@ -322,7 +327,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_that_the_plain_types_lack_are_valid() {
+    fn a_valid_boundary_has_no_errors_or_findings() {
         let boundary = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
             "metadata": {"name": "db"},
             "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "expectClaimsEvery": "25h", "postgres": {
@@ -335,6 +340,7 @@ mod tests {
             panic!("expected a boundary");
         };
         assert_eq!(declared.findings, []);
+        assert!(declared.errors.is_empty(), "{:?}", declared.errors);
     }
 
     /// Typos that the API server rejects are easy to miss, so such an object must not be skipped as

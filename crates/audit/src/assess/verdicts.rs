@@ -13,61 +13,15 @@ use fencedlock_rules::{evidence::LockState, fenced, fenced::Fencing, lock::Owner
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    details::{EvaluatedBoundary, Ownership, summarize_boundaries},
+    assessment::{Assessment, EvaluatedLock},
+    details::{Ownership, summarize_boundaries},
     lookup::{
         AuditOptions, DeclarationIndex, LookupKey, evaluate_boundary, first_error, lock_facts,
     },
     read::{BoundaryObject, Declared, LockObject},
     shared_tables::ineffective_fields,
 };
-use crate::{inventory::DetectedLock, rules};
-
-/// A lock with its verdict.
-#[derive(Clone, Debug)]
-pub struct EvaluatedLock {
-    /// The lock's kind, namespace and name.
-    pub id: ObjectId,
-    /// The file and line of the declaration, or the cluster that it was read from.
-    pub place: SourceLocation,
-    /// The lock's class, if it can be parsed.
-    pub class: Option<LockClass>,
-    /// The name of the lock's Lease, if any.
-    pub lease: Option<String>,
-    /// The result of evaluating the lock: its verdict, with the reason and message.
-    pub judged: fencedlock_rules::lock::LockEvaluation,
-    /// `spec.purpose`: the damage that concurrent owners would cause.
-    pub purpose: Option<String>,
-    /// The required boundaries.
-    pub boundaries: Vec<EvaluatedBoundary>,
-    /// The ownership history. Cluster audits only.
-    pub ownership: Option<Box<Ownership>>,
-}
-
-/// The result of an audit.
-#[derive(Debug, Default)]
-pub struct Assessment {
-    /// A human-readable description of the cluster and the part that was audited. `None` for manifests.
-    pub scope: Option<String>,
-    /// The declared locks.
-    pub locks: Vec<EvaluatedLock>,
-    /// The findings, most severe first.
-    pub findings: Vec<LocatedFinding>,
-    /// The detected locks that no FencedLock declares.
-    pub unclassified: Vec<DetectedLock>,
-    /// The number of detected locks that are declared.
-    pub classified: usize,
-    /// The number of workloads scanned for locks.
-    pub workloads: usize,
-    /// The number of obsolete baseline entries: those whose finding no longer occurs.
-    pub gone: usize,
-    /// The number of findings omitted because the audit's configuration turns their rules off.
-    pub off: usize,
-    /// Messages that explain which resources could not be read or are stale.
-    pub unread: Vec<String>,
-    /// True if locks or write boundaries could not be read, or if their data is out of date. The audit then
-    /// cannot confirm that all locks are protected.
-    pub is_old: bool,
-}
+use crate::rules;
 
 /// Appends an object's findings and marks the suppressed ones with the reason. An expired suppression adds a
 /// finding of its own.
@@ -114,14 +68,14 @@ pub(super) fn record_findings(
     }
 }
 
-/// Adds a lock and its findings to `result`. In a cluster, returns whether the lock is fenced.
+/// Adds a lock and its findings to `result`.
 pub(super) fn assess_lock(
     name: &LookupKey,
     declared: &Declared<LockObject>,
     index: &DeclarationIndex<'_>,
     options: &AuditOptions,
     result: &mut Assessment,
-) -> Option<Fencing> {
+) {
     let Some(lock) = &declared.object else {
         return assess_malformed_lock(name, declared, index, options, result);
     };
@@ -196,9 +150,12 @@ pub(super) fn assess_lock(
         purpose: spec.purpose.clone(),
         boundaries: summarize_boundaries(name, required, index, options.is_cluster),
         ownership: status.map(|status| Box::new(Ownership::from_status(status))),
+        fencing,
+        problems: status
+            .map(|status| status.problems.clone())
+            .unwrap_or_default(),
+        recorded_reason: status.and_then(|status| status.reason.clone()),
     });
-
-    fencing
 }
 
 /// Like [`assess_lock`], for a lock whose manifest could not be parsed.
@@ -208,7 +165,7 @@ fn assess_malformed_lock(
     index: &DeclarationIndex<'_>,
     options: &AuditOptions,
     result: &mut Assessment,
-) -> Option<Fencing> {
+) {
     let findings = declared
         .findings
         .iter()
@@ -225,11 +182,12 @@ fn assess_malformed_lock(
         purpose: None,
         boundaries: Vec::new(),
         ownership: None,
+        fencing: options
+            .is_cluster
+            .then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared))),
+        problems: Vec::new(),
+        recorded_reason: None,
     });
-
-    options
-        .is_cluster
-        .then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared)))
 }
 
 /// Records the findings of a lock or boundary at its place, and applies its suppressions.

@@ -1,9 +1,6 @@
 //! Matches the entries of a baseline with findings.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::BTreeSet;
 
 use fencedlock_catalog::findings::{
     AuditFinding, Severity, catalogue,
@@ -11,63 +8,15 @@ use fencedlock_catalog::findings::{
     suppress::end_of_day,
 };
 use fencedlock_core::{api::LockClass, util::text::and_more};
-use k8s_openapi::jiff::{Timestamp, civil::Date};
-use serde::{Deserialize, Serialize};
+use k8s_openapi::jiff::Timestamp;
 
-/// The version of the baseline file format.
-pub const VERSION: u32 = 1;
+use super::format::{Baseline, BaselineEntry};
 
 /// The object of the entries for locks in source code, which can move to another file.
 pub(crate) const SOURCE_CODE: &str = "source code";
 
 /// The maximum number of obsolete entries listed in a message.
 const MAX_LISTED_ENTRIES: usize = 3;
-
-/// The locks and findings recorded by an earlier audit.
-///
-/// Deserializing drops the environments of the entries, so each entry then counts in all of them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Baseline {
-    /// The version of the file format.
-    pub version: u32,
-    /// The last day (UTC) on which the baseline excuses findings. If absent, it never expires.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub until: Option<Date>,
-    /// The locks, by `namespace/name`.
-    pub locks: BTreeMap<String, BaselineLock>,
-    /// The findings.
-    pub findings: BTreeSet<BaselineEntry>,
-    /// The path of the baseline file, used as the location of findings about the baseline.
-    #[serde(skip)]
-    pub file: Arc<str>,
-}
-
-/// A lock as recorded in the baseline.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct BaselineLock {
-    /// The lock's class.
-    pub class: LockClass,
-    /// The lock's Lease, which identifies the lock after a rename.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lease: Option<String>,
-}
-
-/// A baseline entry: the fields of a finding that are stable between runs.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct BaselineEntry {
-    /// The rule's id.
-    pub rule: String,
-    /// The object, or the file when the object cannot be read.
-    pub object: String,
-    /// The affected part of the object.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub about: String,
-    /// The recorded severity. A more severe finding counts as new. If absent, every severity matches.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub severity: Option<Severity>,
-}
 
 /// Whether the findings of a rule are about the identity of a lock in source code.
 pub(crate) fn is_about_source_lock(rule: &str) -> bool {
@@ -105,6 +54,16 @@ impl BaselineEntry {
             object,
             about: found.finding.about.clone(),
             severity: Some(found.finding.severity),
+            environment: None,
+            base: None,
+        }
+    }
+
+    pub(super) fn without_environment(&self) -> Self {
+        Self {
+            environment: None,
+            base: None,
+            ..self.clone()
         }
     }
 
@@ -139,24 +98,21 @@ impl BaselineEntry {
 }
 
 impl Baseline {
-    /// Creates a baseline from the current locks and findings.
-    pub fn new<'a>(
-        locks: impl Iterator<Item = (String, BaselineLock)>,
-        findings: impl Iterator<Item = &'a LocatedFinding>,
-    ) -> Self {
-        let recorded = findings.filter(|found| is_recorded(found));
-
+    /// A copy whose entries count in every environment. The methods that match entries with findings need that form.
+    #[must_use]
+    pub fn without_environments(&self) -> Self {
         Self {
-            version: VERSION,
-            until: None,
-            locks: locks.collect(),
-            findings: recorded.map(BaselineEntry::from_finding).collect(),
-            file: Arc::default(),
+            findings: self
+                .findings
+                .iter()
+                .map(BaselineEntry::without_environment)
+                .collect(),
+            ..self.clone()
         }
     }
 
-    /// Marks the recorded findings as excused, and returns the number of entries that match no finding.
-    pub fn excuse(&self, findings: &mut [LocatedFinding]) -> usize {
+    /// Marks the recorded findings as excused.
+    pub(crate) fn excuse(&self, findings: &mut [LocatedFinding]) {
         for found in findings.iter_mut().filter(|found| found.excused.is_none()) {
             if self
                 .matching_entries(&BaselineEntry::from_finding(found))
@@ -166,11 +122,10 @@ impl Baseline {
                 found.excused = Some(FindingExemption::Known);
             }
         }
-        self.gone(findings).len()
     }
 
     /// Returns the entries that match none of `findings`.
-    pub fn gone(&self, findings: &[LocatedFinding]) -> BTreeSet<&BaselineEntry> {
+    pub(crate) fn gone(&self, findings: &[LocatedFinding]) -> BTreeSet<&BaselineEntry> {
         let mut unmatched: BTreeSet<_> = self.findings.iter().collect();
         for found in findings {
             for entry in self.matching_entries(&BaselineEntry::from_finding(found)) {
@@ -244,22 +199,6 @@ impl Baseline {
             !entry.is_about_unread_input() && !replaced.contains(&entry.without_severity())
         });
         self.findings.append(&mut current);
-    }
-
-    /// Raises the entries of `findings` from `info`, at which earlier releases recorded them, to `warning`.
-    pub(crate) fn raise<'a>(&mut self, findings: impl Iterator<Item = &'a LocatedFinding>) {
-        for found in findings {
-            let entry = BaselineEntry {
-                severity: Some(Severity::Info),
-                ..BaselineEntry::from_finding(found)
-            };
-            if self.findings.remove(&entry) {
-                self.findings.insert(BaselineEntry {
-                    severity: Some(Severity::Warning),
-                    ..entry
-                });
-            }
-        }
     }
 
     /// Whether the baseline has expired.

@@ -7,7 +7,7 @@ use std::{
 
 use fencedlock_catalog::findings::object::{LocatedFinding, ObjectId, SourceLocation};
 
-use super::entries::BaselineEntry;
+use super::format::BaselineEntry;
 use crate::manifests;
 
 /// In the name of a chart's environment, these precede the first values file and each further one. Baselines

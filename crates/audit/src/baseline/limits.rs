@@ -1,6 +1,6 @@
 //! The rule that an entry of a baseline counts only in its own environment.
 //!
-//! Start with [`StoredBaseline::limit_to_environments`].
+//! Start with [`Baseline::limit_to_environments`].
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -11,29 +11,26 @@ use fencedlock_catalog::findings::object::{FindingExemption, LocatedFinding};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    entries::{Baseline, BaselineEntry},
     environments::{Environments, directory_of},
+    format::{Baseline, BaselineEntry},
     scope::Scope,
-    stored::{StoredBaseline, StoredEntry},
 };
 
-impl StoredBaseline {
+impl Baseline {
     /// Makes the findings count again that were excused only by the entries of other environments, and excuses
-    /// those of a base that is audited without its overlays. `baseline` is this baseline as it was read, and
-    /// `paths` are the audited paths.
+    /// those of a base that is audited without its overlays. `paths` are the audited paths.
     pub fn limit_to_environments(
         &self,
-        baseline: &Baseline,
         findings: &mut [LocatedFinding],
         current: &Environments,
         paths: &[String],
         now: Timestamp,
     ) {
-        if baseline.has_ended(now) || self.findings.iter().all(|own| own.environment.is_none()) {
+        if self.has_ended(now) || self.findings.iter().all(|own| own.environment.is_none()) {
             return;
         }
 
-        let limits = Limits::new(self, Path::new(&*baseline.file), findings, current, paths);
+        let limits = Limits::new(self, findings, current, paths);
         let known: Vec<_> = findings
             .iter()
             .map(|found| limits.is_known(found))
@@ -45,25 +42,46 @@ impl StoredBaseline {
             }
         }
     }
+
+    /// The entries with the same rule, object and subject as `wanted`.
+    fn entries_about(&self, wanted: &BaselineEntry) -> impl Iterator<Item = &BaselineEntry> {
+        let first = wanted.without_severity();
+        self.findings
+            .range(first..)
+            .take_while(|entry| entry.has_same_subject(wanted))
+    }
+
+    /// All recorded environments and directories.
+    fn names(&self) -> BTreeSet<&str> {
+        let of_entries = self.findings.iter().flat_map(|entry| {
+            let base = entry.base.iter().map(|base| &base.directory);
+            entry.environment.iter().chain(base)
+        });
+
+        self.environments
+            .iter()
+            .chain(of_entries)
+            .map(String::as_str)
+            .collect()
+    }
 }
 
 /// A baseline, indexed for the findings of one audit. The keys of the maps have no severity.
 struct Limits<'a> {
-    stored: &'a StoredBaseline,
+    stored: &'a Baseline,
     current: &'a Environments,
     scope: Scope<'a>,
     /// The recorded environments that this audit has too.
     remaining: HashSet<&'a str>,
     /// The entries that have a base, by their object both as written and as rendered.
-    with_base: BTreeMap<BaselineEntry, Vec<&'a StoredEntry>>,
+    with_base: BTreeMap<BaselineEntry, Vec<&'a BaselineEntry>>,
     /// The current environments in which the subject of an entry occurs.
     occurrences: BTreeMap<BaselineEntry, BTreeSet<&'a str>>,
 }
 
 impl<'a> Limits<'a> {
     fn new(
-        stored: &'a StoredBaseline,
-        file: &Path,
+        stored: &'a Baseline,
         findings: &'a [LocatedFinding],
         current: &'a Environments,
         paths: &[String],
@@ -94,7 +112,7 @@ impl<'a> Limits<'a> {
             }
         }
 
-        let scope = Scope::new(file, paths, &stored.names(), &names);
+        let scope = Scope::new(Path::new(&*stored.file), paths, &stored.names(), &names);
         Self {
             stored,
             current,
@@ -128,7 +146,7 @@ impl<'a> Limits<'a> {
 
         let covering: Vec<_> = entries
             .iter()
-            .filter(|entry| entry.without_environment().covers(&wanted))
+            .filter(|entry| entry.covers(&wanted))
             .map(|entry| entry.environment.as_deref())
             .collect();
         let own = self.scope.recorded_name(name);
@@ -188,18 +206,14 @@ impl<'a> Limits<'a> {
             let is_unread = environment.is_some_and(|old| self.scope.is_unread(old));
 
             entry.base.as_ref().map(|base| &*base.directory) == directory
-                && entry.without_environment().covers(&wanted)
+                && entry.covers(&wanted)
                 && (environment == own || is_new && is_unread)
         })
     }
 }
 
 /// The entry for a finding: with its rendered object if the baseline has that, or else with the object as written.
-fn subject(
-    stored: &StoredBaseline,
-    current: &Environments,
-    found: &LocatedFinding,
-) -> BaselineEntry {
+fn subject(stored: &Baseline, current: &Environments, found: &LocatedFinding) -> BaselineEntry {
     let rendered = BaselineEntry::from_finding(found);
     if stored.entries_about(&rendered).next().is_some() {
         return rendered;

@@ -1,17 +1,17 @@
 //! The audit baseline: excuses the findings that existed when the audit was adopted, and detects downgrades
 //! of critical locks to efficiency-only.
 //!
-//! Start with [`Baseline`], which matches entries with findings. [`StoredBaseline`] is the format of the file,
-//! which also records the [`Environments`] of the entries.
+//! Start with [`Baseline`]. `format` defines the file, `record` creates one, and `entries` matches it with findings.
+//! `limits` then confines each entry to its own one of the [`Environments`], within the audit's `scope`.
 
 mod entries;
 mod environments;
+mod format;
 mod limits;
+mod record;
 mod scope;
-mod stored;
 
-pub use entries::{Baseline, BaselineEntry, BaselineLock, VERSION};
 pub(crate) use entries::{SOURCE_CODE, is_about_source_lock};
 pub use environments::Environments;
 pub(crate) use environments::{chart_environment, finding_key, subject};
-pub use stored::StoredBaseline;
+pub use format::{Baseline, BaselineEntry, BaselineLock, VERSION};

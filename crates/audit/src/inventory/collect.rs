@@ -1,4 +1,4 @@
-//! Collects facts from individual objects and combines them to detect locks. Start with [`Inventory::locks`].
+//! Collects facts from individual objects and combines them to detect locks. Start with `Inventory::detect`.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -14,7 +14,7 @@ use super::{
     declarations::Declarations,
     detected_lock::{DetectedLock, LockMechanism},
     disjoint_locks, elections,
-    leases::{self, LeaseSummary, LeaseTransitions},
+    leases::{self, LeaseSummary},
     permissions, related,
     run_command::RunLock,
     sharing,
@@ -91,6 +91,7 @@ pub struct InventoryResult {
     pub classified: usize,
     /// The number of workloads scanned.
     pub workloads: usize,
+    pub(crate) traits: WorkloadTraits,
     /// Findings about elections and suppressions, for declared and undeclared locks. Each comes with its
     /// object, source location and suppressions.
     pub findings: Vec<(ObjectId, SourceLocation, Vec<Suppression>, AuditFinding)>,
@@ -118,15 +119,9 @@ impl Inventory {
         }
     }
 
-    /// If a Lease occurs twice, the first one counts.
-    pub(crate) fn lease_transitions(&self) -> LeaseTransitions {
-        let count = |lease: &LeaseSummary| {
-            Some((
-                lease.id().clone(),
-                u64::try_from(lease.usage.transitions).ok()?,
-            ))
-        };
-        self.leases.iter().rev().filter_map(count).collect()
+    /// Describes one workload. `None` if it is not in the inventory.
+    pub fn summary(&self, id: &ObjectId) -> Option<WorkloadSummary> {
+        summary::summarize(id, &self.workloads, &self.configs, &self.rbac)
     }
 
     /// Indexes the workloads' ServiceAccounts.
@@ -152,19 +147,9 @@ impl Inventory {
         })
     }
 
-    /// Combines the collected facts to detect locks.
-    pub fn locks(self, declared: &Declarations) -> InventoryResult {
-        self.detect(declared, false, &mut WorkloadTraits::default())
-    }
-
-    /// Like `locks`. In a cluster, elections on a Lease are omitted, because the Lease itself is listed and
-    /// is more informative.
-    pub(crate) fn detect(
-        mut self,
-        declared: &Declarations,
-        is_cluster: bool,
-        traits: &mut WorkloadTraits,
-    ) -> InventoryResult {
+    /// Combines the collected facts to detect locks. In a cluster, elections on a Lease are omitted, because the
+    /// Lease itself is listed and is more informative.
+    pub(crate) fn detect(mut self, declared: &Declarations, is_cluster: bool) -> InventoryResult {
         let mut result = InventoryResult::default();
         let lease_permissions = self.rbac.resolve();
 
@@ -178,8 +163,9 @@ impl Inventory {
             result.workloads += usize::from(workload.has_pods() && !workload.is_owned);
             let locks = elections::detect(workload, &self.configs, &lease_permissions);
 
-            record_traits(traits, workload, locks.controller, locks.disabled);
-            traits.add_elections(&locks.elections);
+            result
+                .traits
+                .add(workload.reported_id(), locks.controller, locks.disabled);
 
             for mut election in locks.elections {
                 let findings = std::mem::take(&mut election.findings).into_iter();
@@ -238,35 +224,6 @@ impl Inventory {
             self.configs
                 .fencing_finding(&workload.id.namespace, container)
         })
-    }
-}
-
-/// Records what the reports say about a workload: its known controller, its database, and the containers whose
-/// election is `disabled`.
-fn record_traits(
-    traits: &mut WorkloadTraits,
-    workload: &workload::Workload,
-    controller: Option<&'static str>,
-    disabled: Vec<String>,
-) {
-    let id = workload.reported_id();
-    traits
-        .controllers
-        .extend(controller.map(|name| (id.clone(), name)));
-    traits
-        .databases
-        .extend(workload.database.map(|database| (id.clone(), database)));
-    traits.disabled_elections.extend(
-        disabled
-            .into_iter()
-            .map(|container| (id.clone(), container)),
-    );
-}
-
-impl Inventory {
-    /// Describes one workload. `None` if it is not in the inventory.
-    pub fn summary(&self, id: &ObjectId) -> Option<WorkloadSummary> {
-        summary::summarize(id, &self.workloads, &self.configs, &self.rbac)
     }
 }
 

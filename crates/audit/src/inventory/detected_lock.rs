@@ -8,6 +8,7 @@ use fencedlock_catalog::findings::{
     suppress::Suppression,
 };
 use fencedlock_core::api::TokenKind;
+use fencedlock_source::GuardedDatabase;
 
 use super::singleton;
 
@@ -65,6 +66,12 @@ pub struct DetectedLock {
     pub form: LockMechanism,
     /// The suppressions in the object's annotations.
     pub suppressions: Vec<Suppression>,
+    /// Whether it is an election that the input permits, but does not show to be enabled.
+    pub may_be_off: bool,
+    /// The database with a guard that the workload's settings name.
+    pub database: Option<GuardedDatabase>,
+    /// How often a Lease has changed its owner.
+    pub transitions: Option<u64>,
 }
 
 /// A finding with its object, source location and suppressions.
@@ -94,13 +101,8 @@ impl DetectedLock {
 
     /// Returns the finding that reports this lock as undeclared.
     pub fn finding(&self) -> AuditFinding {
-        self.finding_with(false)
-    }
-
-    /// Like [`Self::finding`], but says so if the election may be off.
-    pub(crate) fn finding_with(&self, may_be_off: bool) -> AuditFinding {
-        let elects = elects(may_be_off);
-        let (takes, declare) = if may_be_off {
+        let elects = elects(self.may_be_off);
+        let (takes, declare) = if self.may_be_off {
             ("may take", "If the election is on, declare")
         } else {
             ("takes", "Declare")

@@ -42,7 +42,7 @@ impl<'a> LockUser<'a> {
         Some(Self {
             container,
             detected,
-            may_be_off: election.may_be_off,
+            may_be_off: election.lock.may_be_off,
             lock,
         })
     }

@@ -33,8 +33,6 @@ const MAY_BE_OFF: &str = "so the election may be off";
 #[derive(Debug)]
 pub(super) struct DetectedElection {
     pub(super) lock: DetectedLock,
-    /// Whether the input permits the election, but does not show it to be enabled.
-    pub(super) may_be_off: bool,
     /// Configuration problems, reported whether or not the lock is declared.
     pub(super) findings: Vec<AuditFinding>,
     pub(super) times: ElectionDeadlines,
@@ -145,10 +143,9 @@ pub(super) fn detect(
             "{}, which is the only evidence, {MAY_BE_OFF}",
             permission_evidence(workload)
         );
-        detected.elections.push(DetectedElection {
-            may_be_off: true,
-            ..detected_election(workload, main, None, writable, evidence)
-        });
+        let mut election = detected_election(workload, main, None, writable, evidence);
+        election.lock.may_be_off = true;
+        detected.elections.push(election);
     }
 
     detected
@@ -191,9 +188,10 @@ fn add_elections(
         .controller
         .or_else(|| known.map(|lock| lock.system));
 
-    let new_election = |lock, evidence| DetectedElection {
-        may_be_off: matches!(resolved.state, ElectionState::Unknown(_)),
-        ..detected_election(workload, resolved, lock, writable, evidence)
+    let new_election = |lock, evidence| {
+        let mut election = detected_election(workload, resolved, lock, writable, evidence);
+        election.lock.may_be_off = matches!(resolved.state, ElectionState::Unknown(_));
+        election
     };
     let enabled_by_default: Vec<_> = objects.iter().filter(|lock| lock.by_default).collect();
     let evidence = match &resolved.state {
@@ -259,7 +257,6 @@ fn detected_election(
 
     DetectedElection {
         lock: locate(workload, mechanism),
-        may_be_off: false,
         findings,
         times,
         cluster_wide_application: lock
@@ -283,6 +280,9 @@ fn locate(workload: &Workload, mut form: LockMechanism) -> DetectedLock {
         place: workload.place.clone(),
         form,
         suppressions: workload.suppressions.clone(),
+        may_be_off: false,
+        database: workload.database,
+        transitions: None,
     }
 }
 

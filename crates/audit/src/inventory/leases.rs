@@ -1,7 +1,5 @@
 //! The Leases in manifests or in a cluster that applications use as locks.
 
-use std::collections::BTreeMap;
-
 use fencedlock_catalog::findings::{
     AuditFinding,
     leases::LeaseUse,
@@ -11,9 +9,6 @@ use fencedlock_catalog::findings::{
 use serde_json::Value;
 
 use super::detected_lock::{DetectedLock, LockMechanism};
-
-/// How often each Lease has changed its owner.
-pub(crate) type LeaseTransitions = BTreeMap<ObjectId, u64>;
 
 /// A Lease that an application uses as a lock.
 #[derive(Clone, Debug)]
@@ -65,6 +60,9 @@ impl LeaseSummary {
             place: self.place,
             form,
             suppressions: self.suppressions,
+            may_be_off: false,
+            database: None,
+            transitions: u64::try_from(self.usage.transitions).ok(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Detects undeclared locks in existing objects: workloads that elect a leader or rely on running as a single
 //! instance. Performs no I/O.
 //!
-//! Start with [`Inventory::locks`]. Declared locks are evaluated in [`super::assess`].
+//! Start with `Inventory::detect`. Declared locks are evaluated in [`super::assess`].
 //!
 //! - `settings` recognises the names of flags and variables.
 //! - `workload`, `container`, `database`, `config` and `permissions` parse objects.

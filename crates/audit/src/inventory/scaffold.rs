@@ -23,33 +23,20 @@ use super::{
     declarations::Declarations,
     detected_lock::{DetectedLock, LockMechanism, elects},
     singleton::Single,
-    traits::WorkloadTraits,
     undeclared::UndeclaredLock,
 };
 use crate::init_command::for_workload;
-
-/// Renders one YAML document per distinct detected lock, without knowledge of its workload.
-pub fn lock_manifests(detected: &[DetectedLock]) -> String {
-    manifests(
-        detected,
-        &Inventory::default(),
-        &WorkloadTraits::default(),
-        &[],
-        "",
-    )
-}
 
 /// Renders one YAML document per distinct detected lock, and points to `fencedlock init` for each election whose
 /// workload is in `inventory`. Also declares the `sites` in source code, in `site_namespace`.
 pub(crate) fn manifests(
     detected: &[DetectedLock],
     inventory: &Inventory,
-    traits: &WorkloadTraits,
     sites: &[LockSite],
     site_namespace: &str,
 ) -> String {
     let workers = inventory.workers();
-    let locks = UndeclaredLock::all(detected, sites, &inventory.lease_transitions());
+    let locks = UndeclaredLock::all(detected, sites);
     let in_both: Vec<_> = locks
         .iter()
         .filter(|lock| !lock.detected.is_empty() && !lock.sites.is_empty())
@@ -104,7 +91,7 @@ pub(crate) fn manifests(
             &name,
             namespace,
             lease,
-            &other_candidates(lock, others, traits),
+            &other_candidates(lock, others),
             sites,
         );
 
@@ -343,7 +330,6 @@ fn lease_of(lock: &DetectedLock) -> (&Arc<str>, Option<&str>) {
 fn other_candidates<'a>(
     lock: &DetectedLock,
     on_lease: &[&'a DetectedLock],
-    traits: &WorkloadTraits,
 ) -> BTreeMap<&'a ObjectId, &'static str> {
     let is_other = |other: &&&DetectedLock| {
         let is_generated = ["Pod", "ReplicaSet"].contains(&&*other.object.kind);
@@ -354,7 +340,7 @@ fn other_candidates<'a>(
     on_lease
         .iter()
         .filter(is_other)
-        .map(|other| (&other.object, elects(traits.may_be_off(other))))
+        .map(|other| (&other.object, elects(other.may_be_off)))
         .collect()
 }
 

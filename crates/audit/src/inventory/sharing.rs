@@ -18,7 +18,6 @@ struct LeaseCandidate<'a> {
     lease: &'a str,
     container: &'a str,
     detected: &'a DetectedLock,
-    may_be_off: bool,
     times: ElectionDeadlines,
 }
 
@@ -26,7 +25,6 @@ impl<'a> LeaseCandidate<'a> {
     fn from_election(
         DetectedElection {
             lock: detected,
-            may_be_off,
             times,
             ..
         }: &'a DetectedElection,
@@ -46,7 +44,6 @@ impl<'a> LeaseCandidate<'a> {
             lease,
             container,
             detected,
-            may_be_off: *may_be_off,
             times: *times,
         })
     }
@@ -58,7 +55,7 @@ impl<'a> LeaseCandidate<'a> {
 
 /// The start of a sentence that is true only if both elections are enabled.
 const fn condition_for_both(one: &LeaseCandidate<'_>, other: &LeaseCandidate<'_>) -> &'static str {
-    if one.may_be_off || other.may_be_off {
+    if one.detected.may_be_off || other.detected.may_be_off {
         "an election may be off, but if both are on, "
     } else {
         ""
@@ -141,8 +138,12 @@ fn shared_lease_finding(
         container,
         ..
     } = candidate;
-    let elects = elects(candidate.may_be_off);
-    let does = if first.may_be_off { "may" } else { "does" };
+    let elects = elects(candidate.detected.may_be_off);
+    let does = if first.detected.may_be_off {
+        "may"
+    } else {
+        "does"
+    };
     let condition = condition_for_both(candidate, first);
 
     let message = format!(

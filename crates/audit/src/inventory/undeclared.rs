@@ -13,7 +13,6 @@ use fencedlock_source::{Fenceable, LockSite};
 
 use super::{
     detected_lock::{DetectedLock, LockMechanism},
-    leases::LeaseTransitions,
     release::is_release,
     traits::WorkloadTraits,
 };
@@ -52,11 +51,7 @@ fn identity(lock: &DetectedLock) -> (Option<&str>, Option<&str>, Option<&str>) {
 impl<'a> UndeclaredLock<'a> {
     /// The locks that exclude nobody come first, then those that expire, the shortest expiry first. The others are
     /// only grouped by their risk.
-    pub(crate) fn all(
-        detected: &'a [DetectedLock],
-        sites: &'a [LockSite],
-        transitions: &LeaseTransitions,
-    ) -> Vec<Self> {
+    pub(crate) fn all(detected: &'a [DetectedLock], sites: &'a [LockSite]) -> Vec<Self> {
         let mut in_manifests: BTreeMap<_, Self> = BTreeMap::new();
         for lock in detected {
             let (store, namespace, name) = identity(lock);
@@ -66,9 +61,7 @@ impl<'a> UndeclaredLock<'a> {
                 .entry((store, namespace, name, object))
                 .or_default();
             group.detected.push(lock);
-            group.transitions = group
-                .transitions
-                .or_else(|| transitions.get(&lock.object).copied());
+            group.transitions = group.transitions.or(lock.transitions);
         }
 
         let mut in_source: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -178,7 +171,7 @@ impl<'a> UndeclaredLock<'a> {
     }
 
     /// A lock can be fenced only if each of its sites can.
-    pub(crate) fn fenceable(&self, traits: &WorkloadTraits) -> Fenceable {
+    pub(crate) fn fenceable(&self) -> Fenceable {
         let rank = |answer: &Fenceable| match answer {
             Fenceable::NoGuard(_) | Fenceable::NoLibrary(_) | Fenceable::JobOption => 0,
             Fenceable::Yes(_) | Fenceable::ByApiServer => 1,
@@ -191,17 +184,14 @@ impl<'a> UndeclaredLock<'a> {
             .map(|site| site.fenceable())
             .min_by_key(rank)
             .unwrap_or_else(|| match self.store() {
-                Some("Lease") if self.detected.iter().all(|lock| traits.may_be_off(lock)) => {
+                Some("Lease") if self.detected.iter().all(|lock| lock.may_be_off) => {
                     Fenceable::MayElect
                 }
                 Some("Lease") => Fenceable::ByApiServer,
                 Some(_) => Fenceable::Unknown,
                 None => {
-                    let database = self
-                        .detected
-                        .first()
-                        .and_then(|lock| traits.databases.get(&lock.object));
-                    database.copied().map_or(Fenceable::Unknown, Fenceable::Yes)
+                    let database = self.detected.first().and_then(|lock| lock.database);
+                    database.map_or(Fenceable::Unknown, Fenceable::Yes)
                 }
             })
     }

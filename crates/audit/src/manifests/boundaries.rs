@@ -50,9 +50,13 @@ pub fn load(
 
         match parsed {
             Parsed::Object(line, object) if is_selected(&object, name) => {
-                boundaries.push(
-                    validate(object, default_namespace).map_err(|error| invalid(line, error))?,
-                );
+                let name = object["metadata"]["name"]
+                    .as_str()
+                    .unwrap_or_default()
+                    .to_owned();
+                let boundary = validate(object, &name, default_namespace)
+                    .map_err(|error| invalid(line, format!("WriteBoundary {name:?}: {error}")))?;
+                boundaries.push(boundary);
             }
             Parsed::Object(..) => {}
             Parsed::Problem(line, ParseProblem::OverLimit(message)) => {
@@ -78,33 +82,40 @@ fn is_selected(object: &Value, name: Option<&str>) -> bool {
         && name.is_none_or(|name| object["metadata"]["name"] == name)
 }
 
-fn validate(object: Value, default_namespace: &str) -> Result<WriteBoundary, String> {
-    let name = object["metadata"]["name"]
-        .as_str()
-        .unwrap_or_default()
-        .to_owned();
+/// The reason why a document is not a valid WriteBoundary.
+#[derive(Debug, thiserror::Error)]
+enum InvalidBoundary {
+    #[error("{0}")]
+    Field(schema::FieldError),
+    #[error("metadata: the name and namespace must not contain control characters")]
+    ControlCharacter,
+    #[error(transparent)]
+    Malformed(#[from] serde_json::Error),
+}
+
+fn validate(
+    object: Value,
+    name: &str,
+    default_namespace: &str,
+) -> Result<WriteBoundary, InvalidBoundary> {
     let namespace = object["metadata"]["namespace"]
         .as_str()
         .unwrap_or(default_namespace)
         .to_owned();
 
-    let invalid = |error: &dyn std::fmt::Display| format!("WriteBoundary {name:?}: {error}");
-    if let Some(error) = schema::check("WriteBoundary", &object).first() {
-        return Err(invalid(error));
+    if let Some(error) = schema::check("WriteBoundary", &object).into_iter().next() {
+        return Err(InvalidBoundary::Field(error));
     }
 
     // A line break in a name could inject a line into the generated SQL.
-    if [&name, &namespace]
+    if [name, &namespace]
         .into_iter()
         .any(|name| name.contains(char::is_control))
     {
-        return Err(invalid(
-            &"metadata: the name and namespace must not contain control characters",
-        ));
+        return Err(InvalidBoundary::ControlCharacter);
     }
 
-    let mut boundary: WriteBoundary =
-        serde_json::from_value(object).map_err(|error| invalid(&error))?;
+    let mut boundary: WriteBoundary = serde_json::from_value(object)?;
     boundary.metadata.namespace = Some(namespace);
     Ok(boundary)
 }

@@ -8,7 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::html::{isolated, utc};
-use crate::assess::{coverage::Coverages, details::EvaluatedBoundary, input::EvaluatedLock};
+use crate::assess::{assessment::EvaluatedLock, details::EvaluatedBoundary};
 
 /// Describes a boundary's verdict and the age of its last proof.
 pub(super) fn proof_summary(boundary: &EvaluatedBoundary, now: Timestamp) -> String {
@@ -34,32 +34,26 @@ pub(super) fn proof_summary(boundary: &EvaluatedBoundary, now: Timestamp) -> Str
     )
 }
 
-pub(super) fn render(lock: &EvaluatedLock, coverages: &Coverages, now: Timestamp) -> Markup {
+pub(super) fn render(lock: &EvaluatedLock, now: Timestamp) -> Markup {
     html! {
         @if !lock.boundaries.is_empty() {
             div.boundaries {
-                @for boundary in &lock.boundaries { div { (panel(lock, boundary, coverages, now)) } }
+                @for boundary in &lock.boundaries { div { (panel(boundary, now)) } }
             }
         }
     }
 }
 
-fn panel(
-    lock: &EvaluatedLock,
-    boundary: &EvaluatedBoundary,
-    coverages: &Coverages,
-    now: Timestamp,
-) -> Markup {
-    let (namespace, name) = (&lock.id.namespace, &*boundary.name);
+fn panel(boundary: &EvaluatedBoundary, now: Timestamp) -> Markup {
+    let name = &*boundary.name;
     let Some((type_, ..)) = boundary.judged else {
         return html! { p { "Write boundary " b { (isolated(name)) } " does not exist, or refers to another lock" } };
     };
 
-    let keys = coverages.keys(namespace, name);
     html! {
         p {
             "Write boundary " b { (isolated(name)) } " (" (type_) "): " (proof_summary(boundary, now))
-            @if let Some(at) = coverages.checked_at(namespace, name) {
+            @if let Some(at) = boundary.checked_at {
                 " " small { "checked " (age(at, now)) " ago" }
             }
         }
@@ -67,7 +61,7 @@ fn panel(
             @if let Some(fence) = boundary.seen.as_ref().and_then(|seen| seen.fence.as_ref()) {
                 dt { "Fence" }
                 dd {
-                    @if let Some(keys) = keys {
+                    @if let Some(keys) = boundary.keys {
                         "Keys: about " (keys.estimated_count) ". Highest epoch "
                     } @else {
                         "at epoch "
@@ -76,7 +70,7 @@ fn panel(
                     @if let Some(at) = &fence.activated_at { " since " (utc(at.0)) " UTC" }
                 }
             }
-            @if let Some(coverage) = coverages.get(namespace, name) {
+            @if let Some(coverage) = &boundary.coverage {
                 @for (label, value) in coverage.rows() { dt { (label) } dd { (isolated(value)) } }
             }
         }

@@ -11,7 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::html::{isolated, text};
-use crate::{assess::coverage::Coverages, inventory::is_undeclared, next_step};
+use crate::{assess::inventory::is_undeclared, next_step};
 
 /// Occurrence counts by rule, object and subject. They give each finding an element ID that is stable when
 /// unrelated findings change.
@@ -28,21 +28,16 @@ pub(super) fn copyable_command(command: &str) -> Markup {
 }
 
 /// Renders the age of the check behind a finding, if there is one.
-fn check_age(located: &LocatedFinding, coverages: &Coverages, now: Timestamp) -> Markup {
+fn check_age(located: &LocatedFinding, now: Timestamp) -> Markup {
     html! {
-        @if let Some(at) = coverages.finding_checked_at(located) {
+        @if let Some(at) = located.finding.checked_at {
             p { small { "Checked " (age(at, now)) " ago" } }
         }
     }
 }
 
 /// Renders the findings by category, up to `limit` of each. The error list is expanded.
-pub(crate) fn render(
-    findings: &[&LocatedFinding],
-    limit: usize,
-    coverages: &Coverages,
-    now: Timestamp,
-) -> Markup {
+pub(crate) fn render(findings: &[&LocatedFinding], limit: usize, now: Timestamp) -> Markup {
     let (undeclared, declared): (Vec<&LocatedFinding>, Vec<_>) = findings
         .iter()
         .copied()
@@ -64,7 +59,7 @@ pub(crate) fn render(
                 details.list id=(id) open[id == "errors"] {
                     summary { h2 { (title) " " span.count { (findings.len()) } } }
                     @for located in findings.iter().take(limit) {
-                        (list_item(located, &check_age(located, coverages, now), &mut occurrences))
+                        (list_item(located, &check_age(located, now), &mut occurrences))
                     }
                     @if findings.len() > limit {
                         p { (findings.len() - limit) " more: narrow the filter, or run fencedlock audit." }

@@ -16,7 +16,7 @@ use super::{
     timeline::Timeline,
     view::LockView,
 };
-use crate::assess::{coverage::Coverages, input::EvaluatedLock};
+use crate::assess::assessment::EvaluatedLock;
 
 /// Returns the display label of a lock class.
 pub(super) const fn class_label(class: Option<LockClass>) -> &'static str {
@@ -28,8 +28,7 @@ pub(super) const fn class_label(class: Option<LockClass>) -> &'static str {
 }
 
 /// The inputs that all locks on a page share.
-pub(super) struct PageContext<'a> {
-    pub(super) coverages: &'a Coverages,
+pub(super) struct PageContext {
     pub(super) now: Timestamp,
     pub(super) mode: PageMode,
     /// Whether the page has so few locks that their timelines start expanded.
@@ -45,18 +44,15 @@ struct History<'a> {
 }
 
 impl<'a> History<'a> {
-    fn of(lock: &'a EvaluatedLock, context: &PageContext<'a>) -> Self {
+    fn of(lock: &'a EvaluatedLock, context: &PageContext) -> Self {
         let totals = refusals::totals(&lock.boundaries);
-        let ownership = lock
-            .ownership
-            .as_deref()
-            .filter(|_| !is_keyed(lock, context));
+        let ownership = lock.ownership.as_deref().filter(|_| !is_keyed(lock));
         let timeline = ownership
             .and_then(|ownership| Timeline::new(ownership, &lock.boundaries, &totals, context.now));
         Self {
             timeline,
             totals,
-            refusals: refusals::recorded(lock, context.coverages),
+            refusals: refusals::recorded(lock),
         }
     }
 
@@ -93,7 +89,7 @@ fn element_id(lock: &EvaluatedLock) -> String {
 }
 
 /// Renders a lock as a card, whose problems are always visible.
-pub(super) fn card(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
+pub(super) fn card(view: &LockView<'_>, context: &PageContext) -> Markup {
     let (lock, protection) = (view.lock, view.protection.key());
     let [namespace, class, verdict] = filter_keys(lock);
     let history = History::of(lock, context);
@@ -114,7 +110,7 @@ pub(super) fn card(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
 }
 
 /// Renders a lock as an expandable row.
-pub(super) fn row(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
+pub(super) fn row(view: &LockView<'_>, context: &PageContext) -> Markup {
     let (lock, protection) = (view.lock, view.protection.key());
     let [namespace, class, verdict] = filter_keys(lock);
     let history = History::of(lock, context);
@@ -129,7 +125,7 @@ pub(super) fn row(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
 }
 
 /// Renders a lock's badge, name, boundaries, owner and timeline in one line.
-fn summary(view: &LockView<'_>, history: &History<'_>, context: &PageContext<'_>) -> Markup {
+fn summary(view: &LockView<'_>, history: &History<'_>, context: &PageContext) -> Markup {
     let lock = view.lock;
     html! {
         span.badge.icon { (view.protection.label()) } " "
@@ -154,20 +150,13 @@ fn summary(view: &LockView<'_>, history: &History<'_>, context: &PageContext<'_>
 }
 
 /// Whether a database issues the lock's epochs, so that it has no single owner.
-fn is_keyed(lock: &EvaluatedLock, context: &PageContext<'_>) -> bool {
-    let mut present = lock
-        .boundaries
+fn is_keyed(lock: &EvaluatedLock) -> bool {
+    lock.boundaries
         .iter()
-        .filter(|boundary| boundary.judged.is_some());
-    present.any(|boundary| {
-        context
-            .coverages
-            .keys(&lock.id.namespace, &boundary.name)
-            .is_some()
-    })
+        .any(|boundary| boundary.keys.is_some())
 }
 
-fn owner_summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
+fn owner_summary(lock: &EvaluatedLock, context: &PageContext) -> Markup {
     let Some(ownership) = &lock.ownership else {
         return Markup::default();
     };
@@ -175,7 +164,7 @@ fn owner_summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
     html! {
         @if let Some(owner) = &ownership.owner {
             (owner_name(owner.holder.as_deref().unwrap_or("invalid holder identity")))
-        } @else if is_keyed(lock, context) {
+        } @else if is_keyed(lock) {
             "one owner per key"
         } @else {
             small { "no owner" }
@@ -191,7 +180,7 @@ fn owner_summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
 }
 
 /// Renders `spec.purpose`, with its line breaks collapsed, the accepted risks and the problems.
-fn description(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
+fn description(view: &LockView<'_>, context: &PageContext) -> Markup {
     let lock = view.lock;
     let purpose: Vec<_> = lock
         .purpose
@@ -204,7 +193,7 @@ fn description(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
         @if lock.judged.verdict == Verdict::RiskAccepted {
             p.said dir="auto" { "Accepted risk: " (text(&lock.judged.message)) }
         }
-        @if let Some(gap) = unstated_gap(lock, context.coverages) {
+        @if let Some(gap) = unstated_gap(lock) {
             p.said dir="auto" { "Partly fenced: " (text(gap)) }
         }
         (problems::render(view, context.now))
@@ -216,24 +205,24 @@ fn description(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
 
 /// The stale writes that pass a partly fenced lock. A problem, or the acceptance of a receiver that cannot
 /// refuse, states them already.
-fn unstated_gap<'a>(lock: &EvaluatedLock, coverages: &'a Coverages) -> Option<&'a str> {
+fn unstated_gap(lock: &EvaluatedLock) -> Option<&str> {
     let mut types = lock
         .boundaries
         .iter()
         .filter_map(|boundary| Some(boundary.judged?.0));
     let is_unstated =
         lock.judged.verdict >= Verdict::RiskAccepted && types.all(|type_| type_.kind().can_refuse);
-    let fencing = coverages.fencing(&lock.id)?;
+    let fencing = lock.fencing.as_ref()?;
     (is_unstated && fencing.fenced == Fenced::Partly).then_some(fencing.message.as_str())
 }
 
 /// Renders a lock's details. A self-contained file may hold ten thousand locks, so it wraps the details in
 /// `<noscript>`: with scripting enabled, they remain unparsed text until the user expands them.
-fn details(lock: &EvaluatedLock, history: &History<'_>, context: &PageContext<'_>) -> Markup {
+fn details(lock: &EvaluatedLock, history: &History<'_>, context: &PageContext) -> Markup {
     let details = html! {
         @if let Some(timeline) = &history.timeline { (owners::render(timeline, context.now)) }
         (refusals::render(&history.refusals, context.now))
-        (boundaries::render(lock, context.coverages, context.now))
+        (boundaries::render(lock, context.now))
     };
     match context.mode {
         PageMode::File => html! { noscript { (details) } },

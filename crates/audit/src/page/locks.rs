@@ -18,10 +18,7 @@ use super::{
     overview::{PageSection, Tone, headline},
     view::{self, LockView},
 };
-use crate::{
-    assess::{coverage::Coverages, input::Assessment},
-    inventory::is_undeclared,
-};
+use crate::{assess::assessment::Assessment, inventory::is_undeclared};
 
 /// Up to this number of locks, their timelines start expanded.
 const SHORT_PAGE: usize = 5;
@@ -30,15 +27,8 @@ const SHORT_PAGE: usize = 5;
 const PAGE_SIZE: usize = 200;
 
 /// Renders the page for an audit result. Ages are relative to `now`.
-pub fn render(
-    assessment: &Assessment,
-    coverages: &Coverages,
-    possible: &[PossibleLock],
-    now: Timestamp,
-    filter: &Filter,
-    mode: PageMode,
-) -> String {
-    let (mut locks, mut other_findings) = view::join(assessment, coverages);
+pub fn render(assessment: &Assessment, now: Timestamp, filter: &Filter, mode: PageMode) -> String {
+    let (mut locks, mut other_findings) = view::join(assessment);
 
     let (summary, tone) = headline(assessment, &locks);
     // Put the scope first, so that narrow browser tabs for different clusters can be distinguished.
@@ -80,12 +70,17 @@ pub fn render(
         .retain(|located| filter.matches_finding(&located.object, &located.finding.message));
 
     let context = PageContext {
-        coverages,
         now,
         mode,
         is_short: locks.len() <= SHORT_PAGE,
     };
-    let body = content(&locks, &other_findings, possible, filter, &context);
+    let body = content(
+        &locks,
+        &other_findings,
+        &assessment.source.possible,
+        filter,
+        &context,
+    );
     document::render(&title, mode, &header, &body).into_string()
 }
 
@@ -115,7 +110,7 @@ fn content(
     other_findings: &[&LocatedFinding],
     possible: &[PossibleLock],
     filter: &Filter,
-    context: &PageContext<'_>,
+    context: &PageContext,
 ) -> Markup {
     let (offset, limit) = match context.mode {
         PageMode::Served => (filter.page.saturating_mul(PAGE_SIZE), PAGE_SIZE),
@@ -125,7 +120,7 @@ fn content(
     html! {
         @for section in PageSection::ALL {
             @if section == PageSection::Other && offset == 0 {
-                (findings::render(other_findings, limit, context.coverages, context.now))
+                (findings::render(other_findings, limit, context.now))
             }
             @let in_section = |view: &&LockView<'_>| PageSection::for_lock(view) == section;
             @let count = locks.iter().filter(in_section).count();

@@ -8,7 +8,7 @@ use super::{
     protection::Protection,
     view::{LockView, Outage},
 };
-use crate::assess::input::Assessment;
+use crate::assess::assessment::Assessment;
 
 /// The section of the page in which a lock appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

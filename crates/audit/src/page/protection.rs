@@ -2,7 +2,7 @@
 
 use fencedlock_core::api::{BoundaryVerdict, Fenced, LockClass, Verdict, conditions::reason};
 
-use crate::assess::{details::EvaluatedBoundary, input::EvaluatedLock};
+use crate::assess::{assessment::EvaluatedLock, details::EvaluatedBoundary};
 
 /// How well a lock's data is protected from a former owner, worst first. It is never better than the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

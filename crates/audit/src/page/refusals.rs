@@ -12,7 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::html::{isolated, utc};
-use crate::assess::{coverage::Coverages, details::EvaluatedBoundary, input::EvaluatedLock};
+use crate::assess::{assessment::EvaluatedLock, details::EvaluatedBoundary};
 
 /// All writes that one boundary refused at one epoch.
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +55,7 @@ pub(super) fn totals(boundaries: &[EvaluatedBoundary]) -> Vec<Refusal> {
 }
 
 /// A lock's history of refusals, latest first. A boundary without a history, as in Redis, gives its total.
-pub(super) fn recorded<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Vec<Entry<'a>> {
+pub(super) fn recorded(lock: &EvaluatedLock) -> Vec<Entry<'_>> {
     let mut entries = Vec::new();
     for boundary in lock
         .boundaries
@@ -63,7 +63,7 @@ pub(super) fn recorded<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) ->
         .filter(|boundary| boundary.judged.is_some())
     {
         let (name, refused) = (&*boundary.name, total(boundary));
-        let groups = coverages.refusals(&lock.id.namespace, name);
+        let groups = boundary.refusals.as_slice();
         for entry in history([(name, groups)]) {
             let group = entry.group;
             let at = group.last_at.as_ref().map(|time| time.0);

@@ -8,12 +8,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::assess::{
-    cluster::StatusTimes,
-    coverage::Coverages,
-    input::{Assessment, AuditInput, AuditOptions},
-    read,
-};
+use crate::assess::{assessment::Assessment, input::AuditInput, lookup::AuditOptions, read};
 
 mod dashboard;
 
@@ -35,26 +30,17 @@ fn assess(objects: &[Value], is_cluster: bool) -> Assessment {
         };
         input.add(read::extract(object, &place, &"shop".into()).unwrap());
     }
-    input
-        .evaluate(&AuditOptions {
-            now: now(),
-            soon: SignedDuration::from_hours(720),
-            is_cluster,
-            baseline: None,
-            severities: [].into(),
-        })
-        .0
+    input.evaluate(&AuditOptions {
+        now: now(),
+        soon: SignedDuration::from_hours(720),
+        is_cluster,
+        baseline: None,
+        severities: [].into(),
+    })
 }
 
 fn page(assessment: &Assessment, filter: &str, mode: PageMode) -> String {
-    render(
-        assessment,
-        &Coverages::default(),
-        &[],
-        now(),
-        &Filter::from_query(filter),
-        mode,
-    )
+    render(assessment, now(), &Filter::from_query(filter), mode)
 }
 
 fn lock(name: &str, class: &str, purpose: &str, boundaries: &[&str], status: &Value) -> Value {
@@ -459,14 +445,17 @@ fn content_security_policy_matches_the_page() {
 }
 
 #[test]
-fn warnings_and_check_times_appear_under_a_good_verdict() {
-    let page = page_with_problems(&json!([]));
+fn problems_and_check_times_appear_under_a_good_verdict() {
+    let page = page_with_problems(&json!([
+        {"reason": "StoreUnreachable", "message": HOSTILE_TEXT, "boundary": "db"},
+        {"reason": "CannotTerminate", "message": HOSTILE_TEXT},
+    ]));
+
     for expected in [
         ">Protected</span> <span",
         "1 lock with a problem",
-        "<b>NotReachable</b>",
-        "<b>NotLeaseRenewed</b>",
-        "<b>NotCanTerminateOwner</b>",
+        "<b>StoreUnreachable</b>",
+        "<b>CannotTerminate</b>",
         "checked 42s ago",
     ] {
         assert!(
@@ -531,18 +520,9 @@ fn a_fix_that_assumes_a_guessed_name_is_disabled() {
     }
 }
 
-/// The page of an `Enforced` lock with three false conditions.
+/// The page of an `Enforced` lock with these problems.
 fn page_with_problems(problems: &serde_json::Value) -> String {
-    let failed = |type_: &str| {
-        json!({"type": type_, "status": "False", "reason": format!("Not{type_}"), "message": HOSTILE_TEXT,
-            "lastTransitionTime": "2026-12-04T11:59:00Z"})
-    };
     let mut status = owned_status(7, "w", "Enforced", "AllBoundariesProven", &json!([]));
-    status["conditions"] = json!([
-        failed("Reachable"),
-        failed("LeaseRenewed"),
-        failed("CanTerminateOwner")
-    ]);
     status["problems"] = problems.clone();
     let extra = json!({"checkedAt": "2026-12-04T11:59:18Z"});
     let objects = [
@@ -554,26 +534,17 @@ fn page_with_problems(problems: &serde_json::Value) -> String {
     page
 }
 
-/// Renders objects as a cluster audit does, with their problems and times of check.
+/// Renders objects as a cluster audit does.
 fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
     let items = objects
         .iter()
         .filter_map(|object| read::extract(object, &SourceLocation::default(), &"".into()));
-    let times = objects
-        .iter()
-        .map(|object| (read::object_id(object, &"".into()), StatusTimes::of(object)));
     let installation = Installation {
         leases: Ok(Vec::new()),
         guards: [].into(),
     };
     let scope = "context production, all namespaces".to_owned();
-    let input = AuditInput::from_cluster(
-        scope,
-        items.collect(),
-        &times.collect(),
-        &installation,
-        now(),
-    );
+    let input = AuditInput::from_cluster(scope, items.collect(), &installation, now());
     let options = AuditOptions {
         now: now(),
         soon: SignedDuration::ZERO,
@@ -581,16 +552,9 @@ fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
         baseline: None,
         severities: [].into(),
     };
-    let (mut assessment, coverages) = input.evaluate(&options);
+    let mut assessment = input.evaluate(&options);
     // The sample has no operator, and so no heartbeat.
     assessment.unread.clear();
     assessment.is_old = false;
-    render(
-        &assessment,
-        &coverages,
-        &[],
-        now(),
-        &Filter::from_query(filter),
-        mode,
-    )
+    render(&assessment, now(), &Filter::from_query(filter), mode)
 }

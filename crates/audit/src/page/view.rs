@@ -16,10 +16,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::protection::{Protection, is_expected};
 use crate::{
-    assess::{
-        coverage::Coverages,
-        input::{Assessment, EvaluatedLock},
-    },
+    assess::assessment::{Assessment, EvaluatedLock},
     rules::lock::is_verdict_rule,
 };
 
@@ -74,10 +71,7 @@ impl LockView<'_> {
 }
 
 /// Returns the locks, and the unsuppressed findings that no lock's problems state already.
-pub(super) fn join<'a>(
-    assessment: &'a Assessment,
-    coverages: &Coverages,
-) -> (Vec<LockView<'a>>, Vec<&'a LocatedFinding>) {
+pub(super) fn join(assessment: &Assessment) -> (Vec<LockView<'_>>, Vec<&LocatedFinding>) {
     let locks: HashMap<_, _> = assessment
         .locks
         .iter()
@@ -96,8 +90,7 @@ pub(super) fn join<'a>(
             && lock.is_some_and(|lock| is_cause_of_verdict(lock, finding))
         {
             causes.insert(object, located);
-        } else if located.excused.is_none()
-            && !lock.is_some_and(|lock| is_recorded(lock, located, coverages))
+        } else if located.excused.is_none() && !lock.is_some_and(|lock| is_recorded(lock, located))
         {
             others.push(located);
         }
@@ -105,8 +98,8 @@ pub(super) fn join<'a>(
 
     let views = assessment.locks.iter().map(|lock| {
         let finding = causes.get(&lock.id).copied();
-        let fenced = coverages.fencing(&lock.id).map(|fencing| fencing.fenced);
-        let problems = problems(lock, finding, coverages);
+        let fenced = lock.fencing.as_ref().map(|fencing| fencing.fenced);
+        let problems = problems(lock, finding);
         LockView {
             lock,
             protection: Protection::of(lock, fenced),
@@ -119,19 +112,11 @@ pub(super) fn join<'a>(
 }
 
 /// The recorded problems, preceded by the audit's verdict unless they explain it.
-fn problems(
-    lock: &EvaluatedLock,
-    finding: Option<&LocatedFinding>,
-    coverages: &Coverages,
-) -> Vec<Problem> {
+fn problems(lock: &EvaluatedLock, finding: Option<&LocatedFinding>) -> Vec<Problem> {
     let verdict = &lock.judged;
-    let mut problems = coverages.problems(&lock.id).to_vec();
-    if problems.is_empty() {
-        // An operator of an older version records no problems, only conditions.
-        let warnings = coverages.warnings(&lock.id).iter();
-        problems
-            .extend(warnings.map(|condition| Problem::new(&condition.reason, &condition.message)));
-    } else if coverages.recorded_reason(&lock.id) == Some(verdict.reason)
+    let mut problems = lock.problems.clone();
+    if !problems.is_empty()
+        && lock.recorded_reason.as_deref() == Some(verdict.reason)
         && !has_advice(verdict.reason)
     {
         // The operator reached the same verdict, and lists all of its causes.
@@ -157,7 +142,7 @@ fn problems(
         None => {
             let mut problem = Problem::new(verdict.reason, message);
             problem.checked_at = finding
-                .and_then(|located| coverages.finding_checked_at(located))
+                .and_then(|located| located.finding.checked_at)
                 .map(Time);
             problems.insert(0, problem);
         }
@@ -206,8 +191,8 @@ fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<&'sta
 }
 
 /// Whether the operator recorded a problem that says the same as a finding.
-fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding, coverages: &Coverages) -> bool {
-    let (finding, recorded) = (&located.finding, coverages.problems(&lock.id));
+fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding) -> bool {
+    let (finding, recorded) = (&located.finding, &lock.problems);
     let has = |reason: &str| recorded.iter().any(|problem| problem.reason == reason);
 
     if *finding.rule == rule::BOUNDARY_MISSING {
@@ -217,8 +202,8 @@ fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding, coverages: &Cover
         return has(reason::BOUNDARY_NOT_LISTED);
     }
 
-    let from_check = coverages
-        .finding_checked_at(located)
+    let from_check = finding
+        .checked_at
         .and_then(|_| boundary_reason(lock, finding));
     from_check.is_some_and(|cause| {
         // In place of these reasons, the operator records their causes.

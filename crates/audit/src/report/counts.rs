@@ -5,7 +5,7 @@ use fencedlock_catalog::findings::{
     object::{FindingExemption, LocatedFinding},
 };
 
-use crate::assess::verdicts::Assessment;
+use crate::assess::assessment::Assessment;
 
 /// The findings that are neither suppressed nor in the baseline.
 pub(super) fn unexcused(result: &Assessment) -> impl Iterator<Item = &LocatedFinding> {

@@ -7,7 +7,7 @@ use std::{
 
 use super::{TerminalStyle, json, junit, policy_report, sarif, table};
 use crate::{
-    assess::{coverage::Coverages, lookup::AuditOptions, survey::Survey, verdicts::Assessment},
+    assess::{assessment::Assessment, lookup::AuditOptions},
     page,
     page::{Filter, PageMode},
 };
@@ -47,8 +47,6 @@ impl FromStr for Format {
 /// The results of an audit, and the options that produced them.
 pub struct AuditReport<'a> {
     pub result: &'a Assessment,
-    pub coverages: &'a Coverages,
-    pub survey: &'a Survey,
     pub options: &'a AuditOptions,
 }
 
@@ -60,31 +58,19 @@ impl AuditReport<'_> {
         format: Format,
         style: TerminalStyle<'_>,
     ) -> io::Result<()> {
-        let Self {
-            result,
-            coverages,
-            survey,
-            options,
-        } = *self;
+        let Self { result, options } = *self;
 
         match format {
-            Format::Table => table::write(out, result, coverages, survey, &style),
-            Format::Json => writeln!(out, "{}", json::render(result, coverages, survey, options)?),
-            Format::Sarif => writeln!(out, "{}", sarif::render(result, survey)?),
+            Format::Table => table::write(out, result, &style),
+            Format::Json => writeln!(out, "{}", json::render(result, options)?),
+            Format::Sarif => writeln!(out, "{}", sarif::render(result)?),
             Format::JUnit => writeln!(out, "{}", junit::render(result)?.trim_end()),
             Format::PolicyReport => {
                 writeln!(out, "{}", policy_report::render(result, options.now)?)
             }
             Format::Html => {
                 let filter = Filter::default();
-                let page = page::render(
-                    result,
-                    coverages,
-                    &survey.possible,
-                    options.now,
-                    &filter,
-                    PageMode::File,
-                );
+                let page = page::render(result, options.now, &filter, PageMode::File);
                 out.write_all(page.as_bytes())
             }
         }
@@ -111,7 +97,7 @@ mod tests {
 
     /// An assessment with locks, unreadable files, findings of every severity, and suppressed and baseline
     /// findings.
-    fn assessment() -> (Assessment, Survey, AuditOptions) {
+    fn assessment() -> (Assessment, AuditOptions) {
         let manifests = || {
             let paths = [
                 "tests/cli/adopt.in",
@@ -147,13 +133,14 @@ mod tests {
             baseline: None,
             severities: BTreeMap::new(),
         };
-        let (project, survey) = manifests();
-        let first = project.evaluate(&survey, &options).0;
+        let first = manifests().evaluate(&options);
         options.baseline = Some(Baseline::new(
-            std::iter::empty(),
-            first.findings.iter().take(3),
+            BTreeMap::new(),
+            &first.findings[..3],
+            &first.environments,
+            &[],
         ));
-        let result = manifests().0.evaluate(&survey, &options).0;
+        let result = manifests().evaluate(&options);
         let counts = FindingCounts::new(&result);
         let all = [
             counts.errors,
@@ -163,10 +150,10 @@ mod tests {
             counts.in_baseline,
             result.locks.len(),
             result.unclassified.len(),
-            survey.sites.len(),
+            result.source.sites.len(),
         ];
         assert!(all.iter().all(|count| *count > 0), "{all:?}");
-        (result, survey, options)
+        (result, options)
     }
 
     /// The official OASIS schema, read from the source of the `serde-sarif` crate.
@@ -223,8 +210,8 @@ mod tests {
             Some(true),
             "expected the SARIF schema"
         );
-        let (result, survey, _) = assessment();
-        let text = sarif::render(&result, &survey).unwrap();
+        let (result, _) = assessment();
+        let text = sarif::render(&result).unwrap();
         let mut log: Value = serde_json::from_str(&text).unwrap();
         assert_eq!(validation_errors(&schema, &log), Vec::<String>::new());
         // Check that the schema rejects an invalid log.
@@ -236,11 +223,9 @@ mod tests {
     #[test]
     fn published_json_schema_is_current_and_matches_the_output() {
         let schema = published_schema("audit.schema.json", &json::schema());
-        let (result, survey, options) = assessment();
-        let mut report: Value = serde_json::from_str(
-            &json::render(&result, &Coverages::default(), &survey, &options).unwrap(),
-        )
-        .unwrap();
+        let (result, options) = assessment();
+        let mut report: Value =
+            serde_json::from_str(&json::render(&result, &options).unwrap()).unwrap();
         assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
         report["findings"][0]["severity"] = "terrible".into();
         assert_eq!(validation_errors(&schema, &report).len(), 1);
@@ -248,7 +233,7 @@ mod tests {
 
     #[test]
     fn policy_reports_count_every_finding_once_in_its_namespace() {
-        let (mut result, _, options) = assessment();
+        let (mut result, options) = assessment();
         let first = result.findings[0].clone();
         result.findings.extend(std::iter::repeat_n(first, 600));
         let list: Value =

@@ -23,10 +23,9 @@ use serde::Serialize;
 use super::{counts::FindingCounts, undeclared};
 use crate::{
     assess::{
-        coverage::Coverages,
+        assessment::{Assessment, EvaluatedLock},
+        file_summary::{ReadCounts, Unread, UnreadKind},
         lookup::AuditOptions,
-        survey::{ReadCounts, Survey, Unread, UnreadKind},
-        verdicts::{Assessment, EvaluatedLock},
     },
     inventory::{DetectedLock, LockMechanism, UndeclaredLock, is_release},
 };
@@ -340,14 +339,9 @@ struct Taken<'a> {
     name: Option<&'a str>,
 }
 
-pub(crate) fn render(
-    result: &Assessment,
-    coverages: &Coverages,
-    survey: &Survey,
-    options: &AuditOptions,
-) -> serde_json::Result<String> {
+pub(crate) fn render(result: &Assessment, options: &AuditOptions) -> serde_json::Result<String> {
     let counts = FindingCounts::new(result);
-    let unread = survey.unread(result);
+    let unread = result.unread_input();
 
     let report = JsonReport {
         version: VERSION,
@@ -365,33 +359,26 @@ pub(crate) fn render(
             gone: result.gone,
             off: result.off,
         },
-        locks: result
-            .locks
-            .iter()
-            .map(|evaluated| lock(evaluated, coverages))
-            .collect(),
+        locks: result.locks.iter().map(lock).collect(),
         findings: result
             .findings
             .iter()
-            .map(|found| finding(found, coverages, survey))
+            .map(|found| finding(found, result))
             .collect(),
         unclassified: result.unclassified.iter().map(unclassified).collect(),
-        source_locks: survey.sites.iter().map(source_lock).collect(),
-        undeclared_locks: UndeclaredLock::all(
-            &result.unclassified,
-            &survey.sites,
-            &coverages.transitions,
-        )
-        .iter()
-        .map(|lock| undeclared_lock(lock, coverages))
-        .collect(),
-        possible_locks: survey
+        source_locks: result.source.sites.iter().map(source_lock).collect(),
+        undeclared_locks: UndeclaredLock::all(&result.unclassified, &result.source.sites)
+            .iter()
+            .map(undeclared_lock)
+            .collect(),
+        possible_locks: result
+            .source
             .possible
             .iter()
             .enumerate()
             .map(possible_lock)
             .collect(),
-        read: survey.read,
+        read: result.files.read,
         notes: result.unread.iter().map(String::as_str).collect(),
         unread: unread.iter().map(unread_input).collect(),
     };
@@ -439,11 +426,7 @@ fn location(place: &fencedlock_catalog::findings::object::SourceLocation) -> Opt
     })
 }
 
-fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
-    let present = lock
-        .boundaries
-        .iter()
-        .filter(|boundary| boundary.judged.is_some());
+fn lock(lock: &EvaluatedLock) -> Lock<'_> {
     let (good, all) = lock.judged.summary;
 
     Lock {
@@ -454,33 +437,26 @@ fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
         reason: lock.judged.reason,
         message: &lock.judged.message,
         compliant: lock.judged.compliant.as_str(),
-        fenced: coverages.fencing(&lock.id).map(|fencing| fencing.fenced),
+        fenced: lock.fencing.as_ref().map(|fencing| fencing.fenced),
         boundaries: Boundaries { good, all },
-        coverage: present
-            .filter_map(|boundary| {
-                Some((
-                    &*boundary.name,
-                    coverages.get(&lock.id.namespace, &boundary.name)?,
-                ))
-            })
+        coverage: lock
+            .boundaries
+            .iter()
+            .filter_map(|boundary| Some((&*boundary.name, boundary.coverage.as_deref()?)))
             .collect(),
         at: location(&lock.place),
     }
 }
 
-fn finding<'a>(
-    found: &'a LocatedFinding,
-    coverages: &Coverages,
-    survey: &Survey,
-) -> JsonFinding<'a> {
+fn finding<'a>(found: &'a LocatedFinding, result: &Assessment) -> JsonFinding<'a> {
     JsonFinding {
         rule: found.finding.rule.id,
         severity: found.finding.severity,
         object: (!found.object.kind.is_empty()).then(|| object(&found.object)),
-        about: survey.subject_of(found),
+        about: result.subject_of(found),
         message: &found.finding.message,
         at: location(&found.place),
-        checked_at: coverages.finding_checked_at(found).map(Time),
+        checked_at: found.finding.checked_at.map(Time),
         suppressed: match &found.excused {
             Some(FindingExemption::Suppressed { reason, until }) => Some(Suppressed {
                 reason,
@@ -549,7 +525,7 @@ fn unclassified(found: &DetectedLock) -> Unclassified<'_> {
     }
 }
 
-fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>, coverages: &Coverages) -> Undeclared<'a> {
+fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>) -> Undeclared<'a> {
     let mut objects: Vec<_> = lock.detected.iter().map(|found| &found.object).collect();
     objects.dedup();
 
@@ -560,7 +536,7 @@ fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>, coverages: &Coverages) -> Unde
         risk: lock.risk(),
         why: undeclared::describe(lock.risk()).1,
         expiry_seconds: lock.expiry().map(|expiry| expiry.as_secs_f64()),
-        fenceable: lock.fenceable(&coverages.traits).into(),
+        fenceable: lock.fenceable().into(),
         transitions: lock.transitions,
         sites: lock
             .sites

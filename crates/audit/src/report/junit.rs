@@ -7,7 +7,7 @@ use fencedlock_catalog::findings::{Severity, object::LocatedFinding};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::counts::unexcused;
-use crate::assess::verdicts::Assessment;
+use crate::assess::assessment::Assessment;
 
 pub(crate) fn render(result: &Assessment) -> std::io::Result<String> {
     let mut findings: BTreeMap<String, Vec<&LocatedFinding>> = BTreeMap::new();

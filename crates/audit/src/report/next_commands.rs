@@ -6,7 +6,7 @@ use fencedlock_source::{Fenceable, GuardedDatabase};
 
 use super::{counts::unexcused, undeclared::Listed, unread};
 use crate::{
-    assess::verdicts::Assessment,
+    assess::assessment::Assessment,
     init_command::init_command,
     inventory::{LockMechanism, is_undeclared},
     next_step,

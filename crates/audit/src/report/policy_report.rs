@@ -14,7 +14,7 @@ use fencedlock_core::{
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::assess::verdicts::{Assessment, EvaluatedLock};
+use crate::assess::assessment::{Assessment, EvaluatedLock};
 
 const SOURCE: &str = "fencedlock";
 /// The policy of the result that a compliant lock gets. Every other policy is a rule of the audit.

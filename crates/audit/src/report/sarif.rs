@@ -7,12 +7,12 @@ use fencedlock_catalog::findings::{
 };
 use serde_json::{Value, json};
 
-use crate::assess::{survey::Survey, verdicts::Assessment};
+use crate::assess::assessment::Assessment;
 
 const SCHEMA: &str =
     "https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json";
 
-pub(crate) fn render(result: &Assessment, survey: &Survey) -> serde_json::Result<String> {
+pub(crate) fn render(result: &Assessment) -> serde_json::Result<String> {
     let log = json!({
         "$schema": SCHEMA,
         "version": "2.1.0",
@@ -23,7 +23,7 @@ pub(crate) fn render(result: &Assessment, survey: &Survey) -> serde_json::Result
                 "rules": catalogue::ALL.iter().map(|rule| descriptor(rule)).collect::<Vec<_>>(),
             }},
             "columnKind": "unicodeCodePoints",
-            "results": result.findings.iter().map(|found| sarif_result(found, survey)).collect::<Vec<_>>(),
+            "results": result.findings.iter().map(|found| sarif_result(found, result)).collect::<Vec<_>>(),
         }],
     });
     serde_json::to_string_pretty(&log)
@@ -46,7 +46,7 @@ fn descriptor(rule: &Rule) -> Value {
     })
 }
 
-fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
+fn sarif_result(found: &LocatedFinding, assessment: &Assessment) -> Value {
     let finding = &found.finding;
     let index = catalogue::ALL
         .iter()
@@ -81,10 +81,10 @@ fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
         "message": {"text": text},
         "locations": [location],
         // Keeps the finding's identity stable when line numbers change.
-        "partialFingerprints": {"fencedlock/v1": format!("{}/{object}/{}", finding.rule.id, survey.subject_of(found))},
+        "partialFingerprints": {"fencedlock/v1": format!("{}/{object}/{}", finding.rule.id, assessment.subject_of(found))},
     });
 
-    if let Some(site) = survey.site_of(found) {
+    if let Some(site) = assessment.site_of(found) {
         result["partialFingerprints"]["fencedlock/lock/v1"] = json!(site.id);
     }
 

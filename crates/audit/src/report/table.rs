@@ -24,9 +24,8 @@ use super::{
 };
 use crate::{
     assess::{
-        coverage::Coverages,
-        survey::{Survey, Unread},
-        verdicts::{Assessment, EvaluatedLock},
+        assessment::{Assessment, EvaluatedLock},
+        file_summary::Unread,
     },
     inventory::is_undeclared,
 };
@@ -85,8 +84,6 @@ fn is_fault(found: &LocatedFinding) -> bool {
 /// The contents of a report.
 struct TextReport<'a> {
     result: &'a Assessment,
-    coverages: &'a Coverages,
-    survey: &'a Survey,
     terminal: TerminalStyle<'a>,
     undeclared: Vec<Listed<'a>>,
 }
@@ -122,15 +119,11 @@ impl Write for LineCounter {
 pub fn write(
     out: &mut impl Write,
     result: &Assessment,
-    coverages: &Coverages,
-    survey: &Survey,
     terminal: &TerminalStyle<'_>,
 ) -> io::Result<()> {
-    let undeclared = undeclared::list(result, coverages, survey);
+    let undeclared = undeclared::list(result);
     let report = TextReport {
         result,
-        coverages,
-        survey,
         terminal: *terminal,
         undeclared,
     };
@@ -177,14 +170,10 @@ impl TextReport<'_> {
 
     fn write(&self, out: &mut impl Write, extent: Extent) -> io::Result<()> {
         let Self {
-            result,
-            coverages,
-            survey,
-            terminal,
-            ..
+            result, terminal, ..
         } = *self;
 
-        let unread = survey.unread(result);
+        let unread = result.unread_input();
         let mut gap = "";
         self.findings(
             out,
@@ -198,17 +187,17 @@ impl TextReport<'_> {
                 out,
                 "{}{}",
                 std::mem::replace(&mut gap, "\n"),
-                verdicts(result, coverages, terminal.width)
+                verdicts(result, terminal.width)
             )?;
         }
 
         self.undeclared_locks(out, extent, &mut gap)?;
-        if !survey.possible.is_empty() {
+        if !result.source.possible.is_empty() {
             writeln!(
                 out,
                 "{}{}",
                 std::mem::replace(&mut gap, "\n"),
-                possible::render(&survey.possible, terminal.width)
+                possible::render(&result.source.possible, terminal.width)
             )?;
         }
 
@@ -226,7 +215,7 @@ impl TextReport<'_> {
         let is_listed = |found: &LocatedFinding| {
             !terminal.verbose
                 && (is_undeclared(found.finding.rule)
-                    || undeclared::is_about_default_timings(found, coverages))
+                    || undeclared::is_about_default_timings(found, result))
         };
         let others = unexcused(result)
             .filter(|found| !is_fault(found) && !unread::is_summarized(found) && !is_listed(found));
@@ -238,10 +227,7 @@ impl TextReport<'_> {
     /// Writes the end of the report: the notes, the counts and the next commands.
     fn closing_lines(&self, out: &mut impl Write, unread: &[Unread], gap: &str) -> io::Result<()> {
         let Self {
-            result,
-            survey,
-            terminal,
-            ..
+            result, terminal, ..
         } = *self;
 
         for note in &result.unread {
@@ -249,11 +235,11 @@ impl TextReport<'_> {
             writeln!(out, "\n{head} {}", printable(note))?;
         }
 
-        let input = unread::summary(survey, unread, terminal.list_unread);
+        let input = unread::summary(&result.files, unread, terminal.list_unread);
         writeln!(
             out,
             "{gap}{input}{}",
-            summary(result, self.undeclared.len(), survey.possible.len())
+            summary(result, self.undeclared.len(), result.source.possible.len())
         )?;
 
         let omitted = Omitted {
@@ -289,7 +275,7 @@ impl TextReport<'_> {
 
             write!(out, "{}", std::mem::replace(gap, "\n"))?;
             finding(out, found, self.terminal)?;
-            if let Some(at) = self.coverages.finding_checked_at(found) {
+            if let Some(at) = found.finding.checked_at {
                 writeln!(out, "  checked at {at}")?;
             }
         }
@@ -313,11 +299,7 @@ impl TextReport<'_> {
         gap: &mut &str,
     ) -> io::Result<()> {
         let Self {
-            result,
-            coverages,
-            survey,
-            terminal,
-            ..
+            result, terminal, ..
         } = *self;
 
         let has_several = self
@@ -335,7 +317,7 @@ impl TextReport<'_> {
             .into_iter()
             .partition(|listed| listed.is_harmless && !terminal.verbose);
         let timings = unexcused(result).filter(|found| {
-            !terminal.verbose && undeclared::is_about_default_timings(found, coverages)
+            !terminal.verbose && undeclared::is_about_default_timings(found, result)
         });
 
         let mut lines = Vec::new();
@@ -355,7 +337,7 @@ impl TextReport<'_> {
         }
 
         writeln!(out, "{}{}", std::mem::replace(gap, "\n"), lines.join("\n"))?;
-        advice(out, result, &own, survey, terminal)
+        advice(out, result, &own, terminal)
     }
 }
 
@@ -364,7 +346,6 @@ fn advice(
     out: &mut impl Write,
     result: &Assessment,
     locks: &[&Listed<'_>],
-    survey: &Survey,
     terminal: TerminalStyle<'_>,
 ) -> io::Result<()> {
     let mut rules: Vec<(&LocatedFinding, usize)> = Vec::new();
@@ -403,12 +384,12 @@ fn advice(
         writeln!(out, "{head}: {}{}", printable(&first), and_more(more))?;
     }
 
-    undeclared::advice(locks, survey)
+    undeclared::advice(locks, &result.source.clients)
         .iter()
         .try_for_each(|line| writeln!(out, "{}", wrap(&printable(line), terminal.width)))
 }
 
-fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) -> String {
+fn verdicts(result: &Assessment, width: Option<usize>) -> String {
     // List locks with problems first.
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| {
@@ -417,10 +398,7 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
             Verdict::NotRequired | Verdict::RiskAccepted | Verdict::Enforced
         )
     });
-    let rows: Vec<_> = locks
-        .into_iter()
-        .map(|lock| verdict_row(lock, coverages))
-        .collect();
+    let rows: Vec<_> = locks.into_iter().map(verdict_row).collect();
 
     // Only a cluster audit has the last column.
     let headings = [
@@ -436,7 +414,7 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
 }
 
 /// The cells of a declared lock in the table of verdicts.
-fn verdict_row(lock: &EvaluatedLock, coverages: &Coverages) -> Vec<String> {
+fn verdict_row(lock: &EvaluatedLock) -> Vec<String> {
     let (good, all) = lock.judged.summary;
     let mut row = vec![
         lock.id.namespace.to_string(),
@@ -447,7 +425,7 @@ fn verdict_row(lock: &EvaluatedLock, coverages: &Coverages) -> Vec<String> {
         lock.judged.reason.to_owned(),
         format!("{good}/{all}"),
     ];
-    row.extend(coverages.fencing(&lock.id).map(Fencing::column));
+    row.extend(lock.fencing.as_ref().map(Fencing::column));
     row
 }
 
@@ -551,7 +529,7 @@ mod tests {
     const IN_TRANSACTION: &str = "def weigh(db):\n    db.execute('SELECT pg_advisory_xact_lock(4711)')\n\n\
                                   def stow(db):\n    db.execute('SELECT pg_advisory_xact_lock(4712)')\n";
 
-    fn audit(sources: &[(&str, &str)]) -> (Assessment, Coverages, Survey) {
+    fn audit(sources: &[(&str, &str)]) -> Assessment {
         let folder = tempfile::tempdir().unwrap();
         for (name, text) in sources {
             fs::write(folder.path().join(name), text).unwrap();
@@ -568,7 +546,7 @@ mod tests {
                 progress: &|_, _, _| {},
             },
         };
-        let (project, survey) = files::read(&[folder.path().display().to_string()], &read).unwrap();
+        let project = files::read(&[folder.path().display().to_string()], &read).unwrap();
 
         let options = AuditOptions {
             now: "2026-12-01T00:00:00Z".parse().unwrap(),
@@ -577,15 +555,10 @@ mod tests {
             baseline: None,
             severities: BTreeMap::new(),
         };
-        let (result, coverages) = project.evaluate(&survey, &options);
-        (result, coverages, survey)
+        project.evaluate(&options)
     }
 
-    fn text(
-        (result, coverages, survey): &(Assessment, Coverages, Survey),
-        width: Option<usize>,
-        verbose: bool,
-    ) -> String {
+    fn text(result: &Assessment, width: Option<usize>, verbose: bool) -> String {
         let terminal = TerminalStyle {
             width,
             verbose,
@@ -593,7 +566,7 @@ mod tests {
             ..TerminalStyle::default()
         };
         let mut out = Vec::new();
-        write(&mut out, result, coverages, survey, &terminal).unwrap();
+        write(&mut out, result, &terminal).unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -608,7 +581,7 @@ mod tests {
     #[test]
     fn locks_that_need_no_fence_are_one_line_unless_verbose() {
         let mut audit = audit(&[("berths.py", EXPIRING), ("cargo.py", IN_TRANSACTION)]);
-        set_severity(&mut audit.0, "471", Severity::Info);
+        set_severity(&mut audit, "471", Severity::Info);
 
         let short = text(&audit, None, false);
         assert!(
@@ -635,8 +608,8 @@ mod tests {
     #[test]
     fn a_lock_with_a_warning_keeps_its_row_although_it_needs_no_fence() {
         let mut audit = audit(&[("cargo.py", IN_TRANSACTION)]);
-        set_severity(&mut audit.0, "4711", Severity::Info);
-        set_severity(&mut audit.0, "4712", Severity::Warning);
+        set_severity(&mut audit, "4711", Severity::Info);
+        set_severity(&mut audit, "4712", Severity::Warning);
 
         let text = text(&audit, None, false);
 
@@ -688,7 +661,7 @@ mod tests {
     #[test]
     fn the_hint_for_a_baseline_ends_with_a_gate_that_fails_on_warnings() {
         let mut audit = audit(&[("berths.py", EXPIRING)]);
-        audit.2.sites.clear();
+        audit.source.sites.clear();
 
         let text = text(&audit, None, false);
 

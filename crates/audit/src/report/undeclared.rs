@@ -16,14 +16,14 @@ use fencedlock_core::{
     api::TokenKind,
     util::text::{and_more, plural},
 };
-use fencedlock_source::Fenceable;
+use fencedlock_source::{Fenceable, ProjectClients};
 
 use super::{
     columns::{self, Column, with_others},
     counts::unexcused,
 };
 use crate::{
-    assess::{coverage::Coverages, survey::Survey, verdicts::Assessment},
+    assess::assessment::Assessment,
     inventory::{UndeclaredLock, is_undeclared},
 };
 
@@ -40,11 +40,7 @@ pub(super) struct Listed<'a> {
 }
 
 /// The undeclared locks in their order, with the suppressed ones and those in the baseline last.
-pub(super) fn list<'a>(
-    result: &'a Assessment,
-    coverages: &Coverages,
-    survey: &'a Survey,
-) -> Vec<Listed<'a>> {
+pub(super) fn list<'a>(result: &'a Assessment) -> Vec<Listed<'a>> {
     let mut excuses: HashMap<_, Option<&str>> = HashMap::new();
     for found in result
         .findings
@@ -81,24 +77,22 @@ pub(super) fn list<'a>(
             .min()
             .flatten();
 
-        let traits = &coverages.traits;
-        let fenceable = lock.fenceable(traits);
+        let fenceable = lock.fenceable();
         Listed {
             excuse,
             fenceable,
             is_harmless: fenceable == Fenceable::NotNeeded
                 && !lock.has_fault()
                 && !lock.places().any(|place| warned.contains(place)),
-            controller: lock.controller(traits),
+            controller: lock.controller(&result.traits),
             lock,
         }
     };
 
-    let mut locks: Vec<_> =
-        UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
-            .into_iter()
-            .map(listed)
-            .collect();
+    let mut locks: Vec<_> = UndeclaredLock::all(&result.unclassified, &result.source.sites)
+        .into_iter()
+        .map(listed)
+        .collect();
     locks.sort_by_key(|listed| listed.excuse.is_some());
     locks
 }
@@ -285,10 +279,10 @@ pub(super) fn not_needed(count: usize) -> Option<String> {
 }
 
 /// Whether a finding is about the default timings of another project's controller.
-pub(super) fn is_about_default_timings(found: &LocatedFinding, coverages: &Coverages) -> bool {
+pub(super) fn is_about_default_timings(found: &LocatedFinding, result: &Assessment) -> bool {
     *found.finding.rule == rule::LEASE_TIMING_WITHOUT_MARGIN
         && found.finding.severity == Severity::Info
-        && coverages.traits.controllers.contains_key(&found.object)
+        && result.traits.controllers.contains_key(&found.object)
 }
 
 /// The line for the `locks` of other projects' controllers, and for the number of those with tight default timings.
@@ -322,7 +316,7 @@ pub(super) fn controllers(locks: &[&Listed<'_>], default_timings: usize) -> Opti
 }
 
 /// The explanation of each risk and each way to fence that the open locks need, once each.
-pub(super) fn advice(locks: &[&Listed<'_>], survey: &Survey) -> Vec<String> {
+pub(super) fn advice(locks: &[&Listed<'_>], project: &ProjectClients) -> Vec<String> {
     let open: Vec<_> = locks
         .iter()
         .filter(|listed| listed.excuse.is_none())
@@ -359,7 +353,7 @@ pub(super) fn advice(locks: &[&Listed<'_>], survey: &Survey) -> Vec<String> {
     let mut fixes: Vec<_> = fixes.into_iter().collect();
     fixes.sort_by_key(|(_, rank)| *rank);
     let sites = || open.iter().flat_map(|listed| &listed.lock.sites);
-    let clients = sites().fold(survey.clients.all(), |all, site| all.and(site.clients));
+    let clients = sites().fold(project.all(), |all, site| all.and(site.clients));
     let external = clients.external_advice().filter(|_| !fixes.is_empty());
     lines.extend(
         fixes

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use fencedlock_catalog::findings::{Severity, object::LocatedFinding};
 use fencedlock_core::util::text::{and_more, plural, printable};
 
-use crate::assess::survey::{ReadCounts, Survey, Unread, UnreadKind};
+use crate::assess::file_summary::{FileSummary, ReadCounts, Unread, UnreadKind};
 
 /// Whether a finding appears only in the summary, so that many unread files do not hide the other findings.
 pub(super) fn is_summarized(found: &LocatedFinding) -> bool {
@@ -19,10 +19,10 @@ pub(super) fn is_abridged(unread: &[Unread]) -> bool {
 
 /// Counts the input, with one example for each kind of unread input, or all of it with `list_all`. Empty if
 /// the user named each file and all were read.
-pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> String {
+pub(super) fn summary(files: &FileSummary, unread: &[Unread], list_all: bool) -> String {
     let mut text = String::new();
-    if survey.has_directories {
-        write_read_counts(&mut text, survey);
+    if files.has_directories {
+        write_read_counts(&mut text, files);
     }
 
     if unread.is_empty() {
@@ -51,14 +51,14 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
 }
 
 /// Writes the line that counts the input that was read.
-fn write_read_counts(text: &mut String, survey: &Survey) {
+fn write_read_counts(text: &mut String, files: &FileSummary) {
     let ReadCounts {
         manifest_files,
         charts,
         kustomizations,
         source_files,
         skipped_tests,
-    } = survey.read;
+    } = files.read;
 
     let others = [
         (charts, UnreadKind::Chart),

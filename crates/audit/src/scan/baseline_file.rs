@@ -6,22 +6,17 @@ use fencedlock_core::api::LockClass;
 
 use super::error::{BaselineError, ScanError};
 use crate::{
-    assess::verdicts::Assessment,
-    baseline::{Baseline, BaselineLock, Environments, StoredBaseline, VERSION},
+    assess::assessment::Assessment,
+    baseline::{Baseline, BaselineLock, VERSION},
     encoding,
 };
 
 /// Reads a baseline and checks the version of its format.
-pub fn read(path: &Path) -> Result<(Baseline, StoredBaseline), ScanError> {
+pub fn read(path: &Path) -> Result<Baseline, ScanError> {
     let text = fs::read(path)
         .and_then(|file| encoding::decode_string(&file))
         .map_err(|error| failed(path, error))?;
-    let stored: StoredBaseline =
-        serde_json::from_str(&text).map_err(|error| failed(path, error))?;
-    let baseline = Baseline {
-        file: path.display().to_string().into(),
-        ..stored.clone().into()
-    };
+    let baseline: Baseline = serde_json::from_str(&text).map_err(|error| failed(path, error))?;
 
     if baseline.version != VERSION {
         return Err(failed(
@@ -30,16 +25,14 @@ pub fn read(path: &Path) -> Result<(Baseline, StoredBaseline), ScanError> {
         ));
     }
 
-    Ok((baseline, stored))
+    Ok(Baseline {
+        file: path.display().to_string().into(),
+        ..baseline
+    })
 }
 
 /// Writes the locks and findings of an audit of `paths` as a baseline. Preserves the expiry date of an existing file.
-pub fn write(
-    path: &Path,
-    result: &Assessment,
-    environments: &Environments,
-    paths: &[String],
-) -> Result<Baseline, ScanError> {
+pub fn write(path: &Path, result: &Assessment, paths: &[String]) -> Result<Baseline, ScanError> {
     // If environments disagree about a lock's class, the last entry wins, and it must be the critical one.
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| lock.class == Some(LockClass::CorrectnessCritical));
@@ -52,17 +45,21 @@ pub fn write(
         Some((format!("{}/{}", lock.id.namespace, lock.id.name), entry))
     });
 
-    let baseline = Baseline {
-        until: read(path).ok().and_then(|(old, _)| old.until),
-        ..Baseline::new(locks, result.findings.iter())
-    };
-
     // An absolute path means nothing in another checkout.
     let mut paths = paths.to_vec();
     paths.retain(|own| own != "-" && Path::new(own).is_relative());
-    let stored = StoredBaseline::new(&baseline, &result.findings, environments, &paths);
 
-    let text = serde_json::to_string_pretty(&stored).map_err(|error| failed(path, error))?;
+    let baseline = Baseline {
+        until: read(path).ok().and_then(|old| old.until),
+        ..Baseline::new(
+            locks.collect(),
+            &result.findings,
+            &result.environments,
+            &paths,
+        )
+    };
+
+    let text = serde_json::to_string_pretty(&baseline).map_err(|error| failed(path, error))?;
     fs::write(path, text + "\n").map_err(|error| failed(path, error))?;
 
     Ok(baseline)
@@ -70,8 +67,8 @@ pub fn write(
 
 /// Whether an audit reads only a part of what the baseline was written for: each of its paths is inside a recorded
 /// one, and a recorded one that still exists is not read as a whole.
-pub fn is_partial_audit(stored: &StoredBaseline, paths: &[String]) -> bool {
-    let recorded: Vec<_> = stored.paths.iter().flat_map(fs::canonicalize).collect();
+pub fn is_partial_audit(baseline: &Baseline, paths: &[String]) -> bool {
+    let recorded: Vec<_> = baseline.paths.iter().flat_map(fs::canonicalize).collect();
     let current: Vec<_> = paths.iter().flat_map(fs::canonicalize).collect();
 
     let is_inside = current

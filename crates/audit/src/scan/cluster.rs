@@ -4,9 +4,9 @@
 //! A missing permission to list FencedLocks, WriteBoundaries or Leases is an error, because locks would go
 //! unaudited. A cluster without the CRDs has no declared locks, but its Leases are still reported.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
-use fencedlock_catalog::findings::object::{ObjectId, SourceLocation};
+use fencedlock_catalog::findings::object::SourceLocation;
 use fencedlock_client::apiserver;
 use fencedlock_core::{
     api::{FencedLock, WriteBoundary},
@@ -34,7 +34,7 @@ use super::{
     orphans::{self, Existing},
 };
 use crate::{
-    assess::{cluster::StatusTimes, read, read::AuditItem},
+    assess::{read, read::AuditItem},
     inventory::{Declarations, InventoryFact},
 };
 
@@ -56,8 +56,6 @@ pub struct ClusterReader {
     existing: Existing,
     /// Notes on kinds that were skipped without failing the audit.
     pub notes: Vec<String>,
-    /// The status times of the FencedLocks and WriteBoundaries listed so far.
-    pub times: HashMap<ObjectId, StatusTimes>,
 }
 
 impl ClusterReader {
@@ -87,7 +85,6 @@ impl ClusterReader {
             declared: Declarations::default(),
             existing: Existing::default(),
             notes: Vec::new(),
-            times: HashMap::new(),
         }
     }
 
@@ -144,7 +141,6 @@ impl ClusterReader {
         all.extend(boundaries?);
         self.notes
             .extend(second.notes.into_iter().chain(third.notes));
-        self.times.extend(second.times);
         self.existing.boundaries.extend(second.existing.boundaries);
 
         all.extend(self.complete_inventory(leases?, &guards, bar).await?);
@@ -263,14 +259,7 @@ impl ClusterReader {
             };
 
             for object in page.items {
-                let times = (K::group(&()) == fencedlock_core::api::GROUP)
-                    .then(|| StatusTimes::of(&object));
                 if let Some(item) = self.extract::<K>(object) {
-                    self.times.extend(
-                        item.identity()
-                            .zip(times)
-                            .map(|((id, _), times)| (id.clone(), times)),
-                    );
                     self.record_declaration(&item);
                     all.push(item);
                 }

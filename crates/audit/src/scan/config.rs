@@ -13,7 +13,7 @@ use super::{
     error::{ConfigError, ScanError},
     render::ChartSettings,
 };
-use crate::assess::verdicts::Assessment;
+use crate::assess::assessment::Assessment;
 
 /// The default configuration file.
 pub(crate) const DEFAULT_FILE: &str = ".fencedlock.yaml";

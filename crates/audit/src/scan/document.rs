@@ -16,9 +16,9 @@ use serde_json::Value;
 use super::unrendered;
 use crate::{
     assess::{
+        file_summary::{Unread, UnreadKind},
         read,
         read::AuditItem,
-        survey::{Unread, UnreadKind},
     },
     encoding::{self, EncodingError},
     inventory::Release,

@@ -20,9 +20,9 @@ use super::{
 };
 use crate::{
     assess::{
+        file_summary::{FileSummary, UnreadKind},
         project::{Environment, Project},
         read::AuditItem,
-        survey::{Survey, UnreadKind},
     },
     manifests,
     manifests::{Chunk, ChunkContent, Exclude, KUSTOMIZATION_FILES, Selection, chunk::FileOrigin},
@@ -54,11 +54,11 @@ struct Gathered {
     dependencies: Vec<DependencyFile>,
     site_declarations: Vec<SiteDeclaration>,
     discovered: Discovered,
-    survey: Survey,
+    summary: FileSummary,
 }
 
 /// Reads everything at the given paths.
-pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Survey), ScanError> {
+pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, ScanError> {
     let namespace: Arc<str> = options.namespace.into();
     let gathered = gather(paths, options, &namespace)?;
     let Gathered {
@@ -68,7 +68,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
         dependencies,
         mut site_declarations,
         discovered,
-        mut survey,
+        mut summary,
     } = gathered;
 
     let directories: Vec<_> = paths
@@ -85,37 +85,38 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     )?;
 
     for environment in &mut rendered {
-        survey.read.charts += usize::from(environment.built == Some(UnreadKind::Chart));
-        survey.read.kustomizations +=
+        summary.read.charts += usize::from(environment.built == Some(UnreadKind::Chart));
+        summary.read.kustomizations +=
             usize::from(environment.built == Some(UnreadKind::Kustomization));
-        survey.skipped.append(&mut environment.extracted.skipped);
+        summary.skipped.append(&mut environment.extracted.skipped);
         // A rendered lock has its final name, so it takes precedence.
         site_declarations.splice(
             ..0,
             std::mem::take(&mut environment.extracted.site_declarations),
         );
     }
-    survey
+    summary
         .skipped
         .extend(discovered.unread_deployments(&directories));
 
-    survey.has_directories = !directories.is_empty();
-    survey.read.manifest_files = manifest_files.len();
-    survey.read.source_files = scans.len();
+    summary.has_directories = !directories.is_empty();
+    summary.read.manifest_files = manifest_files.len();
+    summary.read.source_files = scans.len();
 
-    if let Some(patterns) = options.patterns {
-        let locks = fencedlock_source::resolve(&scans, &dependencies, patterns);
-        survey.sites = locks.sites;
-        survey.internals = locks.internals;
-        survey.possible = locks.possible;
-        survey.clients = locks.clients;
-        survey.entry_findings = locks.unmatched_settings;
-    }
+    let mut source = options
+        .patterns
+        .map(|patterns| fencedlock_source::resolve(&scans, &dependencies, patterns))
+        .unwrap_or_default();
     drop(scans);
 
-    let ambiguous = SiteDeclaration::apply(&site_declarations, &mut survey.sites);
-    survey.entry_findings.extend(ambiguous);
-    Ok((assemble(files, rendered), survey))
+    let ambiguous = SiteDeclaration::apply(&site_declarations, &mut source.sites);
+    source.entry_findings.extend(ambiguous);
+
+    Ok(Project {
+        source,
+        files: summary,
+        ..assemble(files, rendered)
+    })
 }
 
 /// Traverses the paths, and extracts the contents of each file as it is written.
@@ -172,7 +173,7 @@ impl Gathered {
             .skipped
             .iter()
             .any(|unread| unread.kind == UnreadKind::TestFile);
-        self.survey.read.skipped_tests += usize::from(is_test || extracted.is_in_test_directory);
+        self.summary.read.skipped_tests += usize::from(is_test || extracted.is_in_test_directory);
 
         self.site_declarations.extend(extracted.site_declarations);
         self.discovered.charts.extend(extracted.chart);
@@ -183,7 +184,7 @@ impl Gathered {
         self.discovered
             .deployed_paths
             .extend(extracted.deployed_paths);
-        self.survey.skipped.extend(extracted.skipped);
+        self.summary.skipped.extend(extracted.skipped);
         self.manifest_files
             .extend(extracted.has_objects.then(|| name.clone()));
 
@@ -206,7 +207,7 @@ impl Gathered {
 fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
     let mut project = Project {
         environments: vec![Environment::default()],
-        as_written: Vec::new(),
+        ..Project::default()
     };
     let has_environments = !rendered.is_empty() || files.iter().any(|file| file.origin.is_hidden);
 

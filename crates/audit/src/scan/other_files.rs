@@ -13,7 +13,7 @@ use super::{
     unrendered,
 };
 use crate::{
-    assess::survey::UnreadKind,
+    assess::file_summary::UnreadKind,
     encoding,
     manifests::{Chunk, chunk::FileOrigin, limits},
 };

@@ -5,7 +5,7 @@ use fencedlock_core::api::LockClass;
 
 use super::document::Extracted;
 use crate::{
-    assess::{input::AuditInput, lookup::AuditOptions, verdicts::Assessment},
+    assess::{assessment::Assessment, input::AuditInput, lookup::AuditOptions},
     baseline,
     baseline::{Baseline, BaselineLock},
     manifests::{Chunk, ChunkContent, chunk::FileOrigin},
@@ -55,7 +55,7 @@ fn audit((fence, text): (&str, &str)) -> Assessment {
             ..Baseline::default()
         });
     }
-    input.evaluate(&options).0
+    input.evaluate(&options)
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! kept and the page shows its age.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::BTreeMap,
     pin::pin,
     sync::{
         Arc,
@@ -42,9 +42,7 @@ use tokio::{
 
 use crate::{
     assess::{
-        cluster::{StatusTimes, admission_guards},
-        coverage::Coverages,
-        input::{Assessment, AuditInput, AuditOptions},
+        assessment::Assessment, cluster::admission_guards, input::AuditInput, lookup::AuditOptions,
         read::AuditItem,
     },
     scan::{ClusterReader, ScanError},
@@ -85,8 +83,7 @@ const BOUNDARIES: &str = "WriteBoundaries";
 /// The label for the kinds that are polled instead of watched.
 const UNDECLARED: &str = "Undeclared locks";
 
-type DeclaredObjects = BTreeMap<ObjectId, DeclaredObject>;
-type DeclaredObject = (Arc<AuditItem>, StatusTimes);
+type DeclaredObjects = BTreeMap<ObjectId, Arc<AuditItem>>;
 
 #[derive(Clone)]
 struct CacheState {
@@ -159,10 +156,7 @@ impl ClusterCache {
             installation,
             declared: declared
                 .into_iter()
-                .filter_map(|entry| {
-                    let (id, times) = reader.times.remove_entry(id(&entry)?)?;
-                    Some((id, (Arc::new(entry), times)))
-                })
+                .filter_map(|entry| Some((id(&entry)?.clone(), Arc::new(entry))))
                 .collect(),
             undeclared: Arc::new(undeclared),
             notes: std::mem::take(&mut reader.notes),
@@ -200,30 +194,20 @@ impl ClusterCache {
     }
 
     /// Audits the cached objects at the current time. Can be slow with many locks.
-    pub fn evaluate(&self) -> (Assessment, Coverages) {
+    pub fn evaluate(&self) -> Assessment {
         let now = Timestamp::now();
         let state = self.state.lock().clone();
 
         let items = state
             .declared
             .values()
-            .map(|(entry, _)| &**entry)
+            .map(AsRef::as_ref)
             .chain(&*state.undeclared)
             .cloned()
             .collect();
-        let times: HashMap<_, _> = state
-            .declared
-            .iter()
-            .map(|(id, (_, times))| (id.clone(), times.clone()))
-            .collect();
 
-        let input = AuditInput::from_cluster(
-            self.reader.describe(),
-            items,
-            &times,
-            &state.installation,
-            now,
-        );
+        let input =
+            AuditInput::from_cluster(self.reader.describe(), items, &state.installation, now);
 
         let options = AuditOptions {
             now,
@@ -233,33 +217,26 @@ impl ClusterCache {
             severities: BTreeMap::new(),
         };
 
-        let (mut assessment, coverages) = input.evaluate(&options);
+        let mut assessment = input.evaluate(&options);
         assessment.unread.extend(state.warnings(now));
         assessment.is_old |= state.is_stale();
-        (assessment, coverages)
+        assessment
     }
 
     fn declared<K: Resource<DynamicType = ()>>(
         &self,
         object: DynamicObject,
-    ) -> Option<(ObjectId, DeclaredObject)> {
+    ) -> Option<(ObjectId, Arc<AuditItem>)> {
         let object = serde_json::to_value(object).ok()?;
-        let times = StatusTimes::of(&object);
         let entry = self.reader.extract::<K>(object)?;
-        Some((id(&entry)?.clone(), (Arc::new(entry), times)))
+        Some((id(&entry)?.clone(), Arc::new(entry)))
     }
 
     /// Polls, because a heartbeat expires without an event.
     async fn poll_installation(&self) {
         loop {
             sleep(INSTALLATION_INTERVAL).await;
-            let guards = admission_guards(
-                self.state
-                    .lock()
-                    .declared
-                    .values()
-                    .map(|(entry, _)| &**entry),
-            );
+            let guards = admission_guards(self.state.lock().declared.values().map(AsRef::as_ref));
 
             let mut installation = self
                 .reader
@@ -489,7 +466,7 @@ pub(super) mod tests {
             (4..=6).contains(&lists_in_first_minute),
             "{lists_in_first_minute}"
         );
-        assert!(cache.evaluate().0.is_old);
+        assert!(cache.evaluate().is_old);
         listed.lock().clear();
         keep_updated(&cache, Duration::from_hours(2)).await;
         let lists_in_two_hours = listed.lock()["fencedlocks"];
@@ -510,7 +487,7 @@ pub(super) mod tests {
         let stale = Timestamp::UNIX_EPOCH;
         cache.state.lock().synced_at.insert(LOCKS, stale);
         cache.record_error(LOCKS, "away".into());
-        let assessment = cache.evaluate().0;
+        let assessment = cache.evaluate();
         assert_eq!(
             (assessment.is_old, &*assessment.unread),
             (
@@ -532,13 +509,13 @@ pub(super) mod tests {
     #[tokio::test]
     async fn stale_undeclared_locks_are_reported_with_their_age() {
         let (cache, _) = empty_cluster(200).await;
-        assert!(cache.evaluate().0.unread.is_empty());
+        assert!(cache.evaluate().unread.is_empty());
         cache
             .state
             .lock()
             .synced_at
             .insert(UNDECLARED, Timestamp::UNIX_EPOCH);
-        let assessment = cache.evaluate().0;
+        let assessment = cache.evaluate();
         assert!(
             !assessment.is_old
                 && assessment.unread[0]

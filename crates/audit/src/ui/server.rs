@@ -26,7 +26,7 @@ use super::{
     cache::ClusterCache,
 };
 use crate::{
-    assess::{coverage::Coverages, input::Assessment},
+    assess::assessment::Assessment,
     page,
     page::{Filter, PageMode, SCRIPT, STYLE},
 };
@@ -38,7 +38,7 @@ pub struct UiServer {
     /// Called with the next login URL after a browser has logged in.
     on_login: fn(&str),
     /// The most recently requested cache version, and its assessment.
-    evaluated: Mutex<(u64, Arc<(Assessment, Coverages)>)>,
+    evaluated: Mutex<(u64, Arc<Assessment>)>,
 }
 
 impl UiServer {
@@ -68,7 +68,7 @@ impl UiServer {
     }
 
     /// Returns the assessment of the current version, computed once and shared by all requests.
-    async fn assessment(&self) -> Result<Arc<(Assessment, Coverages)>, tokio::task::JoinError> {
+    async fn assessment(&self) -> Result<Arc<Assessment>, tokio::task::JoinError> {
         let mut evaluated = self.evaluated.lock().await;
         let version = *self.cache.version.borrow();
         if evaluated.0 != version {
@@ -84,19 +84,9 @@ impl UiServer {
     async fn page(&self, query: &str) -> Result<String, tokio::task::JoinError> {
         self.cache.page_requested.notify_one();
         let filter = Filter::from_query(query);
-        let evaluated = self.assessment().await?;
+        let assessment = self.assessment().await?;
 
-        let render = move || {
-            let (assessment, coverages) = &*evaluated;
-            page::render(
-                assessment,
-                coverages,
-                &[],
-                Timestamp::now(),
-                &filter,
-                PageMode::Served,
-            )
-        };
+        let render = move || page::render(&assessment, Timestamp::now(), &filter, PageMode::Served);
         spawn_blocking(render).await
     }
 

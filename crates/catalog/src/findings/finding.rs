@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use k8s_openapi::jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// The severity of a finding.
@@ -65,6 +66,7 @@ impl Rule {
             severity: self.severity,
             about: about.into(),
             message: message.into(),
+            checked_at: None,
         }
     }
 }
@@ -88,6 +90,8 @@ pub struct AuditFinding {
     pub about: String,
     /// A description of the problem and the next step.
     pub message: String,
+    /// The time of the operator's check behind the finding, if it comes from a boundary's status.
+    pub checked_at: Option<Timestamp>,
 }
 
 impl AuditFinding {

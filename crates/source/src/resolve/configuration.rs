@@ -3,7 +3,9 @@
 use fencedlock_catalog::findings::object::{LocatedFinding, ObjectId, SourceLocation};
 
 use super::resolver::Resolver;
-use crate::{codebase::FileId, identity, names, patterns::Patterns, scan::Match};
+use crate::{
+    codebase::FileId, identity, migrations::legacy_name, names, patterns::Patterns, scan::Match,
+};
 
 impl Resolver<'_> {
     /// Whether `notLocks` names a call. A guess can also be named by the function around it.
@@ -25,8 +27,7 @@ impl Resolver<'_> {
         let (owner, name) = self.configurable_name(file, found);
         self.settings.dismisses_name(&name)
             || self.settings.dismisses_name(&qualified(owner, name))
-            || self
-                .legacy_name(file, found)
+            || legacy_name(self.codebase, file, found)
                 .is_some_and(|name| self.settings.dismisses_name(&name))
     }
 
@@ -36,8 +37,7 @@ impl Resolver<'_> {
 
         self.settings.confirms_function(owner.as_deref(), &name)
             || self.settings.confirms_name(&name)
-            || self
-                .legacy_name(file, found)
+            || legacy_name(self.codebase, file, found)
                 .is_some_and(|name| self.settings.confirms_name(&name))
     }
 
@@ -100,18 +100,6 @@ impl Resolver<'_> {
         });
 
         (None, name)
-    }
-
-    /// The legacy name of a match outside any function or class, which existing settings may contain.
-    fn legacy_name(&self, file: FileId, found: &Match) -> Option<String> {
-        let scope = self.codebase.text(file).scope(found.end);
-        if scope.function.is_some() || scope.owner.is_some() {
-            return None;
-        }
-
-        let file = identity::file_name(&self.codebase.files[file].name);
-        let stem = file.split('.').next()?;
-        Some(format!("in_{}", names::words(stem).join("_")))
     }
 }
 

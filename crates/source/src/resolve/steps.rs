@@ -64,6 +64,6 @@ pub fn resolve(
         internals,
         possible,
         clients,
-        unmatched_settings: resolver.unmatched_settings(patterns),
+        entry_findings: resolver.unmatched_settings(patterns),
     }
 }

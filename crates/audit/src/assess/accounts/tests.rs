@@ -5,10 +5,7 @@ use fencedlock_core::api::Verdict;
 use k8s_openapi::jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use crate::assess::{
-    input::{Assessment, AuditInput, AuditOptions},
-    read,
-};
+use crate::assess::{assessment::Assessment, input::AuditInput, lookup::AuditOptions, read};
 
 const NOW: &str = "2026-12-01T00:00:00Z";
 const RBAC: &str = "rbac.authorization.k8s.io/v1";
@@ -121,7 +118,7 @@ fn options(is_cluster: bool) -> AuditOptions {
 /// Asserts the first lock's reason and a part of its message. Only a predicted problem is an error.
 #[track_caller]
 fn assert_unproven(objects: &[Value], reason: &str, text: &str) -> Assessment {
-    let result = input(objects).evaluate(&options(false)).0;
+    let result = input(objects).evaluate(&options(false));
     let lock = &result.locks[0].judged;
     assert_eq!(
         (lock.verdict, lock.reason),
@@ -148,7 +145,6 @@ fn assert_unproven(objects: &[Value], reason: &str, text: &str) -> Assessment {
 fn blocking_fields(objects: &[Value]) -> Vec<String> {
     let findings = input(objects)
         .evaluate(&options(false))
-        .0
         .findings
         .into_iter()
         .map(|found| found.finding);
@@ -276,7 +272,7 @@ fn proven_status_does_not_hide_external_effects_in_a_cluster() {
             with(guard(), "status", status.clone()),
             pod("web", image),
         ];
-        input(&objects).evaluate(&options(true)).0.locks[0].boundaries[0]
+        input(&objects).evaluate(&options(true)).locks[0].boundaries[0]
             .judged
             .unwrap()
             .2
@@ -379,7 +375,7 @@ fn reacquire_allow_is_too_weak_for_after_activation() {
         with(guard(), "spec.serviceAccount.reacquire", "Allow"),
     ];
     assert_eq!(
-        input(&objects).evaluate(&options(false)).0.findings[0]
+        input(&objects).evaluate(&options(false)).findings[0]
             .finding
             .rule
             .id,

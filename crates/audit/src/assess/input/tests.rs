@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::{
-    assess::{read, verdicts::EvaluatedLock},
+    assess::{assessment::EvaluatedLock, read},
     baseline::BaselineLock,
 };
 
@@ -110,7 +110,7 @@ fn assess(objects: &[Value], baseline: Option<Baseline>) -> Assessment {
     for object in objects {
         input.add(read::extract(object, &SourceLocation::default(), &"default".into()).unwrap());
     }
-    input.evaluate(&options(baseline)).0
+    input.evaluate(&options(baseline))
 }
 
 fn with_field(mut object: Value, pointer: &str, value: impl Into<Value>) -> Value {
@@ -208,12 +208,10 @@ fn boundary_with_bypass_or_failed_probe_is_an_error() {
                     read::extract(object, &SourceLocation::default(), &"default".into()).unwrap(),
                 );
             }
-            let result = input
-                .evaluate(&AuditOptions {
-                    is_cluster: true,
-                    ..options(None)
-                })
-                .0;
+            let result = input.evaluate(&AuditOptions {
+                is_cluster: true,
+                ..options(None)
+            });
             let found = result
                 .findings
                 .iter()
@@ -239,7 +237,7 @@ fn baseline_of(result: &Assessment) -> Baseline {
             entry(lock),
         )
     });
-    Baseline::new(locks, result.findings.iter())
+    Baseline::new(locks.collect(), &result.findings, &result.environments, &[])
 }
 
 /// Returns the rule ID and subject of each unexcused finding, except `baseline-outdated`.

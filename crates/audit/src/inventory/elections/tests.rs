@@ -6,14 +6,12 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use crate::{
-    assess::{
-        coverage::Coverages, input::AuditInput, lookup::AuditOptions, read, verdicts::Assessment,
-    },
-    inventory::{DetectedLock, LockMechanism, UndeclaredLock, scaffold},
+    assess::{assessment::Assessment, input::AuditInput, lookup::AuditOptions, read},
+    inventory::{DetectedLock, Inventory, LockMechanism, UndeclaredLock, scaffold},
 };
 
 fn manifests(detected: &[DetectedLock]) -> String {
-    scaffold::lock_manifests(detected)
+    scaffold::manifests(detected, &Inventory::default(), &[], "")
 }
 
 fn rules(container: &Value, more: &[Value]) -> Vec<&'static str> {
@@ -38,10 +36,6 @@ fn elections(container: &Value, may_write_leases: bool, more: &[Value]) -> Vec<S
 }
 
 fn assess(container: &Value, may_write_leases: bool, more: &[Value]) -> Assessment {
-    evaluate(container, may_write_leases, more).0
-}
-
-fn evaluate(container: &Value, may_write_leases: bool, more: &[Value]) -> (Assessment, Coverages) {
     let meta = json!({"name": "web", "namespace": "shop"});
     let mut objects = vec![
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta,
@@ -185,12 +179,12 @@ fn an_election_is_certain_only_if_the_input_enables_it() {
         (container(&["--leader-elect"]), Fenceable::ByApiServer),
         (known, Fenceable::ByApiServer),
     ] {
-        let (result, coverages) = evaluate(&container, true, &[]);
+        let result = assess(&container, true, &[]);
         let detected = result.unclassified;
-        let locks = UndeclaredLock::all(&detected, &[], &BTreeMap::new());
-        assert_eq!(locks[0].fenceable(&coverages.traits), expected);
+        let locks = UndeclaredLock::all(&detected, &[]);
+        assert_eq!(locks[0].fenceable(), expected);
 
-        let finding = detected[0].finding_with(coverages.traits.may_be_off(&detected[0]));
+        let finding = detected[0].finding();
         assert_eq!(
             (finding.rule.id, &*finding.about),
             ("unclassified-leader-election", "m")
@@ -217,7 +211,7 @@ fn workloads_that_are_only_permitted_to_write_one_lease_may_share_it() {
         &container(&["--leader-elect", "--leader-election-id=web"]),
     );
 
-    let (result, coverages) = evaluate(&container(&[]), false, &[role, binding, certain]);
+    let result = assess(&container(&[]), false, &[role, binding, certain]);
     let shared = result
         .findings
         .iter()
@@ -230,11 +224,8 @@ fn workloads_that_are_only_permitted_to_write_one_lease_may_share_it() {
     );
 
     // The other workload's flag shows that the Lease is in use.
-    let locks = UndeclaredLock::all(&result.unclassified, &[], &BTreeMap::new());
-    assert_eq!(
-        locks[0].fenceable(&coverages.traits),
-        Fenceable::ByApiServer
-    );
+    let locks = UndeclaredLock::all(&result.unclassified, &[]);
+    assert_eq!(locks[0].fenceable(), Fenceable::ByApiServer);
 }
 
 fn container(args: &[&str]) -> Value {

@@ -23,9 +23,8 @@ fn boundary(fence: &Value, refused: &Value) -> EvaluatedBoundary {
     };
     EvaluatedBoundary {
         name: "db".into(),
-        judged: None,
-        proven_at: None,
         seen: Some(Box::new(observed)),
+        ..EvaluatedBoundary::default()
     }
 }
 

@@ -21,8 +21,8 @@ use super::{
 };
 use crate::{
     assess::{
+        file_summary::{Unread, UnreadKind},
         read::AuditItem,
-        survey::{Unread, UnreadKind},
     },
     baseline::chart_environment,
     inventory::Release,

@@ -25,7 +25,7 @@ use super::{
     tool::Tool,
 };
 use crate::{
-    assess::survey::{Unread, UnreadKind},
+    assess::file_summary::{Unread, UnreadKind},
     manifests::{Exclude, ManifestError},
     scan::{document::Destination, error::ScanError},
 };

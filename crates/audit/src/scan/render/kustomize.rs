@@ -14,7 +14,7 @@ use super::{
     rendered::{RenderContext, Rendered, directory_name},
 };
 use crate::{
-    assess::{read::AuditItem, survey::UnreadKind},
+    assess::{file_summary::UnreadKind, read::AuditItem},
     inventory::Release,
     manifests,
     manifests::Parsed,

@@ -7,7 +7,9 @@ use std::{
 };
 
 use super::{error::NoTool, repository::Repository, tool::Tool};
-use crate::{assess::survey::UnreadKind, manifests, manifests::Exclude, scan::document::Extracted};
+use crate::{
+    assess::file_summary::UnreadKind, manifests, manifests::Exclude, scan::document::Extracted,
+};
 
 /// The objects of a chart with one set of values, or of a kustomization.
 pub(in crate::scan) struct Rendered {

@@ -1,27 +1,16 @@
-//! The results of an audit of files beyond its objects: the locks in source code, and what was and was not
-//! read.
+//! What an audit of files did and did not read.
+
+use std::collections::HashSet;
 
 use fencedlock_catalog::findings::{
     catalogue as rule,
     object::{LocatedFinding, SourceLocation},
 };
-use fencedlock_source::{LockSite, PossibleLock, ProjectClients};
 use serde::Serialize;
 
-use super::verdicts::Assessment;
-
-/// Empty for the audit of a cluster.
+/// The files of an audit.
 #[derive(Debug, Default)]
-pub struct Survey {
-    /// The calls that take a lock, declared or not.
-    pub sites: Vec<LockSite>,
-    /// The calls inside helpers, and releases.
-    pub internals: Vec<LockSite>,
-    /// The possible locks, the most likely first.
-    pub possible: Vec<PossibleLock>,
-    pub clients: ProjectClients,
-    /// The findings for the entries of annotations that match several locks, and of settings that match none.
-    pub(crate) entry_findings: Vec<LocatedFinding>,
+pub struct FileSummary {
     pub read: ReadCounts,
     /// Whether a path is a directory, so that the user did not choose each file.
     pub(crate) has_directories: bool,
@@ -83,35 +72,13 @@ pub struct Unread {
     pub reason: String,
 }
 
-impl Survey {
-    /// The call that a finding reports as an undeclared lock.
-    pub(crate) fn site_of(&self, found: &LocatedFinding) -> Option<&LockSite> {
-        let wanted = (&found.place, &found.finding.about);
-        let index = self
-            .sites
-            .binary_search_by(|site| (&site.place, &site.id).cmp(&wanted))
-            .ok()?;
-        (*found.finding.rule == rule::UNCLASSIFIED_SOURCE_LOCK).then(|| &self.sites[index])
-    }
-
-    /// What a finding is about in JSON and in SARIF's first fingerprint, which name a call instead of its lock.
-    pub(crate) fn subject_of(&self, found: &LocatedFinding) -> String {
-        self.site_of(found)
-            .map_or_else(|| found.finding.about.clone(), |site| site.own.to_string())
-    }
-
-    /// All unread input, by kind and location. A baseline hides a finding, but not that input is unread.
-    pub fn unread(&self, result: &Assessment) -> Vec<Unread> {
-        let reported = result.findings.iter().filter_map(|found| {
-            Some(Unread {
-                kind: UnreadKind::of(found)?,
-                place: found.place.clone(),
-                reason: found.finding.message.clone(),
-            })
-        });
-        let mut unread: Vec<_> = reported.chain(self.skipped.iter().cloned()).collect();
-        unread.sort();
-        unread.dedup();
-        unread
+impl FileSummary {
+    /// The files that were skipped as tests.
+    pub(super) fn test_files(&self) -> HashSet<&str> {
+        let tests = self
+            .skipped
+            .iter()
+            .filter(|unread| unread.kind == UnreadKind::TestFile);
+        tests.map(|unread| &*unread.place.file).collect()
     }
 }

@@ -4,16 +4,20 @@ use std::collections::{HashMap, HashSet};
 
 use fencedlock_catalog::findings::AuditFinding;
 use fencedlock_source::{
-    Fenceable,
+    Fenceable, SourceLocks,
     entries::{LockIndex, Matches, ambiguous},
     files,
 };
 
-use super::survey::{Survey, UnreadKind};
 use crate::baseline::{Baseline, BaselineEntry, SOURCE_CODE, is_about_source_lock};
 
-/// Returns the findings for the entries that match several locks, which are removed.
-pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFinding> {
+/// Returns the findings for the entries that match several locks, which are removed. `tests` are the files
+/// that were skipped as tests.
+pub(crate) fn identify(
+    baseline: &mut Baseline,
+    source: &SourceLocks,
+    tests: &HashSet<&str>,
+) -> Vec<AuditFinding> {
     let entries: Vec<_> = baseline
         .findings
         .extract_if(.., |entry| is_about_source_lock(&entry.rule))
@@ -22,18 +26,17 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
         return Vec::new();
     }
 
-    let index = LockIndex::new(&survey.sites);
-    let by_call = locks_by_call(&entries, survey);
+    let index = LockIndex::new(&source.sites);
+    let by_call = locks_by_call(&entries, source);
 
-    let tests = test_files(survey);
     // A legacy entry can name a test file, or a caller of a possible lock in any file. Neither is a site.
     let may_still_exist = |file: &str| {
-        !survey.possible.is_empty()
+        !source.possible.is_empty()
             || tests.contains(file)
             || files::is_in_test_directory(file.as_ref())
     };
 
-    let needing_a_fence: HashSet<_> = survey
+    let needing_a_fence: HashSet<_> = source
         .sites
         .iter()
         .filter(|site| site.fenceable() != Fenceable::NotNeeded)
@@ -82,15 +85,6 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
     findings
 }
 
-/// The files that were skipped as tests.
-fn test_files(survey: &Survey) -> HashSet<&str> {
-    let tests = survey
-        .skipped
-        .iter()
-        .filter(|unread| unread.kind == UnreadKind::TestFile);
-    tests.map(|unread| &*unread.place.file).collect()
-}
-
 /// A copy of an entry that names the lock with the given identity.
 fn for_lock(entry: &BaselineEntry, identity: &str) -> BaselineEntry {
     BaselineEntry {
@@ -104,17 +98,17 @@ fn for_lock(entry: &BaselineEntry, identity: &str) -> BaselineEntry {
 /// callers if none of them is recorded, because that release then saw only the helper.
 fn locks_by_call<'a>(
     entries: &[BaselineEntry],
-    survey: &'a Survey,
+    source: &'a SourceLocks,
 ) -> HashMap<String, Matches<'a>> {
     let recorded: HashSet<_> = entries.iter().map(|entry| entry.about.as_str()).collect();
 
-    let mut locks: HashMap<_, Matches<'_>> = survey
+    let mut locks: HashMap<_, Matches<'_>> = source
         .internals
         .iter()
         .map(|call| (call.own.to_string(), Matches::new()))
         .collect();
 
-    let known = survey
+    let known = source
         .sites
         .iter()
         .filter(|site| recorded.contains(&*site.own.to_string()));
@@ -123,7 +117,7 @@ fn locks_by_call<'a>(
         .map(ToString::to_string)
         .collect();
 
-    for site in &survey.sites {
+    for site in &source.sites {
         let helpers = site
             .helpers
             .iter()

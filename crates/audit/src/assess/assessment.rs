@@ -1,0 +1,112 @@
+//! The result of an audit, from which every report is written.
+
+use fencedlock_catalog::findings::{
+    catalogue as rule,
+    object::{LocatedFinding, ObjectId, SourceLocation},
+};
+use fencedlock_core::api::{LockClass, Problem};
+use fencedlock_rules::{fenced::Fencing, lock::LockEvaluation};
+use fencedlock_source::{LockSite, SourceLocks};
+
+use super::{
+    details::{EvaluatedBoundary, Ownership},
+    file_summary::{FileSummary, Unread, UnreadKind},
+};
+use crate::{
+    baseline::Environments,
+    inventory::{DetectedLock, WorkloadTraits},
+};
+
+/// A lock with its verdict.
+#[derive(Clone, Debug)]
+pub struct EvaluatedLock {
+    /// The lock's kind, namespace and name.
+    pub id: ObjectId,
+    /// The file and line of the declaration, or the cluster that it was read from.
+    pub place: SourceLocation,
+    /// The lock's class, if it can be parsed.
+    pub class: Option<LockClass>,
+    /// The name of the lock's Lease, if any.
+    pub lease: Option<String>,
+    /// The result of evaluating the lock: its verdict, with the reason and message.
+    pub judged: LockEvaluation,
+    /// `spec.purpose`: the damage that concurrent owners would cause.
+    pub purpose: Option<String>,
+    /// The required boundaries.
+    pub boundaries: Vec<EvaluatedBoundary>,
+    /// The ownership history. Cluster audits only.
+    pub ownership: Option<Box<Ownership>>,
+    /// Whether the lock is fenced. `None` for manifests, which contain no proofs.
+    pub fencing: Option<Fencing>,
+    /// The problems that the operator recorded. Cluster audits only.
+    pub problems: Vec<Problem>,
+    /// The reason for the operator's own verdict. Cluster audits only.
+    pub recorded_reason: Option<String>,
+}
+
+/// The result of an audit.
+#[derive(Debug, Default)]
+pub struct Assessment {
+    /// A human-readable description of the cluster and the part that was audited. `None` for manifests.
+    pub scope: Option<String>,
+    /// The declared locks.
+    pub locks: Vec<EvaluatedLock>,
+    /// The findings, most severe first.
+    pub findings: Vec<LocatedFinding>,
+    /// The detected locks that no FencedLock declares.
+    pub unclassified: Vec<DetectedLock>,
+    /// The number of detected locks that are declared.
+    pub classified: usize,
+    /// The number of workloads scanned for locks.
+    pub workloads: usize,
+    /// The number of obsolete baseline entries: those whose finding no longer occurs.
+    pub gone: usize,
+    /// The number of findings omitted because the audit's configuration turns their rules off.
+    pub off: usize,
+    /// Messages that explain which resources could not be read or are stale.
+    pub unread: Vec<String>,
+    /// True if locks or write boundaries could not be read, or if their data is out of date. The audit then
+    /// cannot confirm that all locks are protected.
+    pub is_old: bool,
+    /// The locks in source code. Empty for a cluster.
+    pub source: SourceLocks,
+    /// The files that were and were not read. Empty for a cluster.
+    pub files: FileSummary,
+    /// The environments, and the findings that occur in each.
+    pub environments: Environments,
+    pub(crate) traits: WorkloadTraits,
+}
+
+impl Assessment {
+    /// The call that a finding reports as an undeclared lock.
+    pub(crate) fn site_of(&self, found: &LocatedFinding) -> Option<&LockSite> {
+        let wanted = (&found.place, &found.finding.about);
+        let index = self
+            .source
+            .sites
+            .binary_search_by(|site| (&site.place, &site.id).cmp(&wanted))
+            .ok()?;
+        (*found.finding.rule == rule::UNCLASSIFIED_SOURCE_LOCK).then(|| &self.source.sites[index])
+    }
+
+    /// What a finding is about in JSON and in SARIF's first fingerprint, which name a call instead of its lock.
+    pub(crate) fn subject_of(&self, found: &LocatedFinding) -> String {
+        self.site_of(found)
+            .map_or_else(|| found.finding.about.clone(), |site| site.own.to_string())
+    }
+
+    /// All unread input, by kind and location. A baseline hides a finding, but not that input is unread.
+    pub fn unread_input(&self) -> Vec<Unread> {
+        let reported = self.findings.iter().filter_map(|found| {
+            Some(Unread {
+                kind: UnreadKind::of(found)?,
+                place: found.place.clone(),
+                reason: found.finding.message.clone(),
+            })
+        });
+        let mut unread: Vec<_> = reported.chain(self.files.skipped.iter().cloned()).collect();
+        unread.sort();
+        unread.dedup();
+        unread
+    }
+}
