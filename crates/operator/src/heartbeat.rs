@@ -6,7 +6,7 @@ use std::time::Duration;
 use fencedlock_client::apiserver;
 use fencedlock_core::api::subject::parse_service_account;
 use fencedlock_rules::installation::heartbeat;
-use fencedlock_store::OperatorIdentity;
+use fencedlock_store::{OperatorIdentity, StoreError};
 use k8s_openapi::{
     api::coordination::v1::{Lease, LeaseSpec},
     apimachinery::pkg::apis::meta::v1::MicroTime,
@@ -29,6 +29,16 @@ const INTERVAL: Duration = Duration::from_secs(8);
 /// not reported as an outage.
 const DURATION_SECONDS: i32 = 30;
 
+/// Why the heartbeat was not renewed.
+#[derive(Debug, thiserror::Error)]
+enum RenewalError {
+    /// The operator's own user, and so its namespace, could not be read.
+    #[error(transparent)]
+    Identity(#[from] StoreError),
+    #[error("{}", apiserver::error_message(.0))]
+    Request(#[from] kube::Error),
+}
+
 /// Renews the heartbeat whenever this replica leads. Replicas that serve the same namespaces share it.
 pub(crate) async fn run(client: Client, settings: Settings, mut is_leader: watch::Receiver<bool>) {
     let home = OnceCell::new();
@@ -42,7 +52,7 @@ pub(crate) async fn run(client: Client, settings: Settings, mut is_leader: watch
             renew(&Api::namespaced(client.clone(), home), &settings).await
         };
         let failure = match timeout(INTERVAL, renewal).await {
-            Ok(result) => result.err(),
+            Ok(result) => result.err().map(|error| error.to_string()),
             Err(_) => continue,
         };
 
@@ -59,11 +69,11 @@ pub(crate) async fn run(client: Client, settings: Settings, mut is_leader: watch
 }
 
 /// The namespace of the operator's ServiceAccount, or else that of its election or its kubeconfig context.
-pub(super) async fn home_namespace(client: &Client, settings: &Settings) -> Result<String, String> {
-    let user = OperatorIdentity::read(client)
-        .await
-        .map_err(|error| error.to_string())?
-        .user;
+pub(super) async fn home_namespace(
+    client: &Client,
+    settings: &Settings,
+) -> Result<String, StoreError> {
+    let user = OperatorIdentity::read(client).await?.user;
 
     let of_account = parse_service_account(&user).map(|(namespace, _)| namespace);
     let of_election = settings
@@ -77,7 +87,7 @@ pub(super) async fn home_namespace(client: &Client, settings: &Settings) -> Resu
         .to_owned())
 }
 
-async fn renew(api: &Api<Lease>, settings: &Settings) -> Result<(), String> {
+async fn renew(api: &Api<Lease>, settings: &Settings) -> Result<(), RenewalError> {
     let namespaces = match &settings.scope {
         Scope::Cluster => &[][..],
         Scope::Namespaces(names) => names,
@@ -100,10 +110,7 @@ async fn renew(api: &Api<Lease>, settings: &Settings) -> Result<(), String> {
     };
 
     let params = PatchParams::apply("fencedlock").force();
-    let applied = api
-        .patch(&lease.name_any(), &params, &Patch::Apply(&lease))
-        .await;
-    applied
-        .map(drop)
-        .map_err(|error| apiserver::error_message(&error))
+    api.patch(&lease.name_any(), &params, &Patch::Apply(&lease))
+        .await?;
+    Ok(())
 }

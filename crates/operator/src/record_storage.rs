@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use fencedlock_client::apiserver;
 use fencedlock_rules::installation::record::{LABEL, RecordedGuard};
+use fencedlock_store::StoreError;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{
     Api,
@@ -17,16 +18,28 @@ use crate::state::guard_record::{EntryChanges, GuardRecord};
 /// The size above which a ConfigMap takes no new entries. The API server's limit is 1 MiB.
 const MAX_BYTES: usize = 800 * 1024;
 
+/// Why the record is out of date.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RecordError {
+    /// The operator's own user, and so its namespace, could not be read.
+    #[error(transparent)]
+    Identity(#[from] StoreError),
+    #[error("{}", apiserver::error_message(.0))]
+    Request(#[from] kube::Error),
+    #[error("the API server did not respond")]
+    TimedOut,
+    #[error("ConfigMap {0} is full: clear the entries of removed guards")]
+    Full(String),
+}
+
 /// Reads one ConfigMap into `record`, and writes the changes that it lacks.
 pub(crate) async fn synchronize(
     api: &Api<ConfigMap>,
     record: &GuardRecord,
     name: &str,
-) -> Result<(), String> {
-    let failed = |error: kube::Error| apiserver::error_message(&error);
-
+) -> Result<(), RecordError> {
     let changes = record.changes(name);
-    let stored = api.get_opt(name).await.map_err(failed)?;
+    let stored = api.get_opt(name).await?;
     let exists = stored.is_some();
     let mut data = stored.and_then(|stored| stored.data).unwrap_or_default();
 
@@ -41,8 +54,7 @@ pub(crate) async fn synchronize(
                 &PatchParams::apply("fencedlock"),
                 &Patch::Apply(empty),
             )
-            .await
-            .map_err(failed)?;
+            .await?;
         }
 
         let patched = api
@@ -52,14 +64,12 @@ pub(crate) async fn synchronize(
                 &Patch::Merge(json!({"data": patch})),
             )
             .await;
-        data = patched.map_err(failed)?.data.unwrap_or_default();
+        data = patched?.data.unwrap_or_default();
     }
 
     record.store(name, &data, &changes);
     if is_full {
-        Err(format!(
-            "ConfigMap {name} is full: clear the entries of removed guards"
-        ))
+        Err(RecordError::Full(name.to_owned()))
     } else {
         Ok(())
     }

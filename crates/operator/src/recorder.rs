@@ -17,7 +17,7 @@ use tokio::{
 use super::{
     facts::{deletion::is_namespace_deleted, orphans},
     heartbeat::home_namespace,
-    record_storage::synchronize,
+    record_storage::{RecordError, synchronize},
     settings::{POLL_INTERVAL, Settings},
     shard::Shard,
     shards::Shards,
@@ -90,7 +90,11 @@ impl Recorder {
                 self.record.forget_stored();
             }
 
-            let failure = self.synchronize(to_read).await.err();
+            let failure = self
+                .synchronize(to_read)
+                .await
+                .err()
+                .map(|error| error.to_string());
             if let Some(cause) = failure.as_ref().filter(|_| failure != last_failure) {
                 tracing::warn!(
                     "the record of enforcing guards is out of date, so fencedlock audit --cluster may miss a \
@@ -115,7 +119,7 @@ impl Recorder {
     }
 
     /// Reads these ConfigMaps, and writes those that have changes.
-    async fn synchronize(&self, mut names: BTreeSet<String>) -> Result<(), String> {
+    async fn synchronize(&self, mut names: BTreeSet<String>) -> Result<(), RecordError> {
         names.extend(record::config_maps().filter(|name| !self.record.changes(name).is_empty()));
         if names.is_empty() {
             return Ok(());
@@ -133,12 +137,12 @@ impl Recorder {
                     .map(|name| synchronize(&api, &self.record, name)),
             )
             .await;
-            results.into_iter().collect::<Result<(), String>>()
+            results.into_iter().collect::<Result<(), RecordError>>()
         };
 
         timeout(REQUEST_TIMEOUT, work)
             .await
-            .map_err(|_| "the API server did not respond".to_owned())?
+            .map_err(|_| RecordError::TimedOut)?
     }
 
     /// Finds the deleted namespaces that no watch reports, and clears the entries of guards that have ended with

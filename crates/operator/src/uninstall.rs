@@ -178,7 +178,6 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
 fn withdraw_lock(withdrawal: &Withdrawal<'_>, lock: &mut FencedLock) {
     if let Some(status) = &mut lock.status {
         status.valid_until = None;
-        status.fenced_as = None;
         withdrawal.lock(status);
         if status.reason.as_deref() == Some(reason::OPERATOR_UNINSTALLED) {
             status.problems = uninstalled_problems();

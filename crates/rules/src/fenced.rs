@@ -5,11 +5,13 @@
 //!
 //! Start with [`boundary()`] for each boundary, then [`evaluate`].
 
+use std::fmt;
+
 use fencedlock_core::{
     api::{
         BoundaryVerdict, Fenced, FencedLockSpec, FencedLockStatus, LimitName, LockClass, Verdict,
         WriteBoundaryStatus,
-        conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
+        conditions::{ConditionDraft, Truth, lock as on_lock, reason},
     },
     util::text::{and_more, shorten},
 };
@@ -30,18 +32,49 @@ pub(crate) const MAY_STILL_REFUSE: &str =
 /// The value of `status.fencedAs`.
 const DECLARED: &str = "Declared";
 
-/// What the column FENCED shows instead of `status.fenced`.
-pub fn fenced_as(status: &FencedLockStatus) -> Option<&'static str> {
-    find(&status.conditions, on_lock::FENCED)
-        .filter(|condition| condition.reason == reason::RECEIVER_NOT_TESTED)
-        .map(|_| DECLARED)
+/// Whether a lock is fenced. A status stores it in two fields, because workers know no further value of `fenced`.
+/// It is displayed as in the column FENCED.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FencedState {
+    /// What was proven: `status.fenced`.
+    pub proven: Fenced,
+    /// Whether the only gap is a receiver's own check, which is not tested: `status.fencedAs`.
+    pub is_declared: bool,
+}
+
+impl FencedState {
+    pub const NO: Self = Self {
+        proven: Fenced::No,
+        is_declared: false,
+    };
+
+    /// Reads it from a status.
+    pub fn of(status: &FencedLockStatus) -> Option<Self> {
+        Some(Self {
+            proven: status.fenced?,
+            is_declared: status.fenced_as.as_deref() == Some(DECLARED),
+        })
+    }
+
+    /// The values of `status.fenced` and `status.fencedAs`.
+    pub fn stored(self) -> (Option<Fenced>, Option<String>) {
+        (Some(self.proven), self.is_declared.then(|| DECLARED.to_owned()))
+    }
+}
+
+impl fmt::Display for FencedState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_declared {
+            f.write_str(DECLARED)
+        } else {
+            self.proven.fmt(f)
+        }
+    }
 }
 
 /// The value in the column FENCED.
 pub fn column(status: &FencedLockStatus) -> Option<String> {
-    fenced_as(status)
-        .map(str::to_owned)
-        .or_else(|| Some(status.fenced?.to_string()))
+    FencedState::of(status).map(|state| state.to_string())
 }
 
 /// Whether a lock is fenced, and why.
@@ -69,13 +102,17 @@ impl Fencing {
         }
     }
 
+    /// The result without its explanation.
+    pub fn state(&self) -> FencedState {
+        FencedState {
+            proven: self.fenced,
+            is_declared: self.reason == reason::RECEIVER_NOT_TESTED,
+        }
+    }
+
     /// The value in the column FENCED.
     pub fn column(&self) -> String {
-        if self.reason == reason::RECEIVER_NOT_TESTED {
-            DECLARED.to_owned()
-        } else {
-            self.fenced.to_string()
-        }
+        self.state().to_string()
     }
 
     /// The `Fenced` condition.

@@ -22,12 +22,38 @@ pub enum BoundaryLookup {
     Missing,
     /// The WriteBoundary belongs to the named other lock.
     OtherLock(String),
-    /// WriteBoundaries could not be read. Contains the error.
-    Unreadable(String),
+    /// WriteBoundaries could not be read.
+    Unreadable(UnreadBoundaries),
     /// The object exists, but this version cannot parse it as a WriteBoundary. Contains the error.
     Malformed(String),
     /// The WriteBoundary exists and refers to this lock.
     Present(PresentBoundary),
+}
+
+/// Why WriteBoundaries could not be read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UnreadBoundaries {
+    /// The API server refused the request, with this message.
+    Refused(String),
+    /// The request failed otherwise, with this message.
+    Failed(String),
+}
+
+impl UnreadBoundaries {
+    /// The reason of the verdict and the conditions that report it.
+    pub const fn reason(&self) -> &'static str {
+        match self {
+            Self::Refused(_) => reason::FORBIDDEN,
+            Self::Failed(_) => reason::BOUNDARY_UNREADABLE,
+        }
+    }
+}
+
+impl std::fmt::Display for UnreadBoundaries {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (Self::Refused(message) | Self::Failed(message)) = self;
+        f.write_str(message)
+    }
 }
 
 /// A boundary that exists and refers to the lock.
@@ -461,7 +487,7 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     if let Some(cause) = unreadable {
         return Some((
             Verdict::Unproven,
-            reason::BOUNDARY_UNREADABLE,
+            cause.reason(),
             format!("the operator could not read the write boundaries: {cause}"),
         ));
     }

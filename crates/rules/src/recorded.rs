@@ -20,7 +20,7 @@ use kube::ResourceExt;
 use super::{
     boundary,
     evidence::{Evidence, LockState},
-    fenced::{MAY_STILL_REFUSE, fenced_as},
+    fenced::{FencedState, MAY_STILL_REFUSE},
 };
 use crate::recorded_findings::from_status;
 
@@ -196,8 +196,8 @@ impl<'a> Withdrawal<'a> {
     }
 
     fn fenced(self, status: &mut FencedLockStatus) {
-        if status.fenced > Some(Fenced::No) || fenced_as(status).is_some() {
-            status.fenced = Some(Fenced::No);
+        if FencedState::of(status).is_some_and(|state| state != FencedState::NO) {
+            (status.fenced, status.fenced_as) = FencedState::NO.stored();
             self.condition(&mut status.conditions, on_lock::FENCED);
         }
     }

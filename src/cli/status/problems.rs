@@ -10,7 +10,7 @@ use fencedlock_core::{
     },
     util::text::{age, printable, shell_quoted},
 };
-use fencedlock_rules::{
+use fencedlock_rules::{fenced::FencedState, 
     coverage::catch_all,
     fenced::admits_stale_writes,
     problems, readiness,
@@ -211,7 +211,7 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         (Some(Verdict::Enforced), _) => {
             "The data is protected: every write boundary refuses former owners."
         }
-        _ if fencedlock_rules::fenced::fenced_as(status).is_some() => {
+        _ if FencedState::of(status).is_some_and(|state| state.is_declared) => {
             "The data is NOT proven to be protected: a receiver is declared to refuse former owners, but the operator \
              has not tested it."
         }

@@ -74,7 +74,6 @@ impl Row {
     pub(super) fn new(details: &LockDetails, now: Timestamp) -> Self {
         let (mut status, _) = render::current_status(details, now);
         let mut lock = details.lock.clone();
-        status.fenced_as = fenced::fenced_as(&status).map(str::to_owned);
         if status.verdict < Some(Verdict::RiskAccepted) {
             status.valid_until = None;
         }

@@ -205,7 +205,8 @@ fn activation_at(
 ) -> Option<ActivationState> {
     match &entry.state {
         BoundaryEntryState::Missing | BoundaryEntryState::OtherLock(_) => None,
-        BoundaryEntryState::Unreadable(cause) | BoundaryEntryState::Malformed(cause) => {
+        BoundaryEntryState::Unreadable(_) | BoundaryEntryState::Malformed(_) => {
+ let cause = entry.state.read_error()?;
             blocks_grant(observed, entry)
                 .then(|| ActivationState::Failed(format!("the operator cannot read it: {cause}")))
         }

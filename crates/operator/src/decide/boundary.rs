@@ -2,98 +2,47 @@
 //!
 //! Start with [`decide`]. The lock's reconcile performs activations; this module only reports their results.
 
-use std::sync::Arc;
+use std::time::Duration;
 
 use fencedlock_core::{
-    api::{
-        self, Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary,
-        WriteBoundaryStatus, conditions::ConditionDraft,
-    },
-    epoch::{Epoch, recover},
+    api::{self, Fence, FencedLock, ReplicationStatus, RiskAcceptance, WriteBoundary, WriteBoundaryStatus},
+    epoch::Epoch,
     util::text::{shorten, truncate_to_seconds},
 };
 use fencedlock_rules::{
     acceptance,
-    conditions::{health, health::StoreHealth},
+    conditions::health,
     evidence::{Evidence, LockState},
-    schema::FieldError,
+    refusals::lockout,
 };
-use fencedlock_store::{Examination, Owner, fence};
+use fencedlock_store::{Owner, fence};
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
 };
 
-use super::{activations::has_fence_of, events, events::EventDraft, observing};
+use super::{
+    activations::has_fence_of,
+    boundary_snapshot::{BoundarySnapshot, KnownFence},
+    events::{self, EventDraft},
+    observing,
+    problems::{self, ProblemFacts},
+    refusals::Refusals,
+    standbys,
+};
 
-/// The epoch and holder of a fence as last read or set. `None` means that the boundary has no fence.
-pub(crate) type KnownFence = Option<(Epoch, String)>;
-
-/// Results of a proof that are reported once. They are kept until a reconcile has recorded the status.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct UnreportedResults {
-    /// The number of newly refused writes.
-    pub(crate) refused: u64,
-    /// The fence that was read, or `None` if there is no new reading.
-    pub(crate) fence: Option<KnownFence>,
-    /// The reason why the previous proof is void.
-    pub(crate) void: Option<String>,
-}
-
-/// The inputs to a decision about a boundary.
-#[derive(Clone, Debug)]
-pub(crate) struct BoundarySnapshot<'a> {
-    /// The boundary.
-    pub boundary: &'a WriteBoundary,
-    /// The boundary's lock, if it exists and is readable.
-    pub lock: Option<&'a FencedLock>,
-    /// The lock's state, as input to the verdict.
-    pub(crate) lock_state: LockState,
-    /// Schema violations in the spec.
-    pub(crate) field_errors: Vec<FieldError>,
-    /// Evidence of the boundary's behaviour.
-    pub evidence: Evidence,
-    /// What is remembered about the store's standbys and promotions.
-    pub replication: Option<api::ReplicationStatus>,
-    /// The result of this process's coverage check.
-    pub coverage: Option<api::Coverage>,
-
-    /// Whether this process has activated the boundary's current generation for the lock's recorded owner.
-    pub(crate) is_activated: bool,
-    /// The fence that this process last read or set.
-    pub fence: Option<KnownFence>,
-    /// The fences per key, if the boundary's database is known to issue the lock's epochs.
-    pub keys: Option<api::KeyFences>,
-    /// The last reading of the guard's refused-write counter, unless the status has a later one.
-    pub(crate) counter: Option<u64>,
-    /// Whether the store answers, and whether the operator can terminate a stalled owner there.
-    pub(crate) health: StoreHealth,
-    /// Results of proofs that have not been reported yet.
-    pub(crate) unreported: UnreportedResults,
-    /// The writes counted in mode Observe that mode Enforce would have refused.
-    pub would_refuse: Option<api::Observed>,
-    /// The current proof.
-    pub proof: Option<api::Proof>,
-    /// The last drill.
-    pub drill: Option<Drill>,
-    /// The report of the last attempt at a proof.
-    pub last: Option<Arc<Examination>>,
-
-    /// The `Reconciled` condition, from the ledger of a receiver that cannot refuse writes.
-    pub reconciled: Option<ConditionDraft>,
-    /// The time of the decision.
-    pub now: Timestamp,
-}
+/// The shortest time until a standby is forgotten. It may be overdue until the store answers again.
+const STANDBY_EXPIRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The next status and follow-up actions for a boundary.
 #[derive(Clone, Debug)]
 pub(crate) struct BoundaryDecision {
     /// The next status.
     pub status: WriteBoundaryStatus,
-    /// The verdict in the next status, with its whole message.
-    pub(crate) evaluation: fencedlock_rules::boundary::BoundaryEvaluation,
     /// Events to write.
     pub(crate) announcements: Vec<EventDraft>,
+    /// Events to write on the boundary's lock.
+    pub(crate) lock_events: Vec<EventDraft>,
     /// The number of refused writes that this status is the first to count.
     pub(crate) newly_refused: u64,
     /// Whether the fence is no longer at the activated owner, so that the activation must be repeated.
@@ -105,7 +54,7 @@ pub(crate) struct BoundaryDecision {
 }
 
 /// Evaluates a boundary and computes its next status and Events.
-pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
+pub(crate) fn decide(observed: &BoundarySnapshot<'_>, problems: &ProblemFacts) -> BoundaryDecision {
     let BoundarySnapshot {
         boundary,
         lock_state,
@@ -130,9 +79,12 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         lock_state.is_missed_by(seen.as_ref()) || (owner.is_some() && *seen != owner)
     };
 
-    let status = next_status(observed, &evaluation);
+    let fence = next_fence(observed);
+    let mut refusals = Refusals::recorded(boundary);
+    let (newly_refused, lock_events) = refusals.count(observed, fence.as_ref());
+    let status = next_status(observed, problems, &evaluation, fence, refusals);
+
     let rolled_back = fence_rolled_back(boundary, lock_state, unreported.fence.as_ref());
-    let newly_refused = newly_refused(observed);
 
     let event_input = events::ExaminationEvents {
         rolled_back: rolled_back.as_deref(),
@@ -149,16 +101,28 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
     let guard_proven_until = fencedlock_rules::boundary::guard_proven_until(&facts);
     BoundaryDecision {
         newly_refused,
+        lock_events,
         is_guard_proven: guard_proven_until.is_some(),
         announcements: events::boundary(boundary.status.as_ref(), &status, &event_input),
         needs_reactivation: unreported.fence.as_ref().is_some_and(needs_reactivation),
-        until: [evaluation.until, guard_proven_until, acceptance_changes_at]
+        until: [evaluation.until, guard_proven_until, acceptance_changes_at, next_expiry(observed, &status)]
             .into_iter()
             .flatten()
             .min(),
         status,
-        evaluation,
     }
+}
+
+/// The first time at which a lock-out ends, or a standby is forgotten.
+fn next_expiry(observed: &BoundarySnapshot<'_>, status: &WriteBoundaryStatus) -> Option<Timestamp> {
+    let lockout_ends = lockout(observed.boundary, &status.refusals, observed.now).map(|(_, until)| until);
+    let standby_expires = status
+        .replication
+        .as_ref()
+        .and_then(standbys::next_expiry)
+        .map(|end| end.max(observed.now + STANDBY_EXPIRY_DELAY));
+
+    lockout_ends.into_iter().chain(standby_expires).min()
 }
 
 /// The owner that the fence should admit: the active owner, or the pending owner once activated at this
@@ -278,65 +242,71 @@ fn limits(
     limits.collect()
 }
 
-/// Builds the next status. Keeps the previous one if the difference is not worth a write.
+/// Builds the next status. A field for which this process has no reading keeps its recorded value.
 fn next_status(
     observed: &BoundarySnapshot<'_>,
+    facts: &ProblemFacts,
     evaluation: &fencedlock_rules::boundary::BoundaryEvaluation,
+    fence: Option<Fence>,
+    refusals: Refusals,
 ) -> WriteBoundaryStatus {
     let boundary = observed.boundary;
     let before = boundary.status.clone().unwrap_or_default();
-    let generation = boundary.metadata.generation;
-
-    let fence = next_fence(observed, &before);
+    let last = observed.last.as_deref();
+    let time = |at: Timestamp| Time(truncate_to_seconds(at));
 
     let mut next = WriteBoundaryStatus {
-        observed_generation: generation,
+        observed_generation: boundary.metadata.generation,
         verdict: Some(evaluation.verdict),
         reason: Some(evaluation.reason.to_owned()),
         contract: evaluation.contract,
-        refused: refused(observed, fence.as_ref()),
-        guard_counter: before.guard_counter,
+        conditions: next_conditions(observed, &before, evaluation),
+        mode: boundary.spec.guard_mode(),
         fence,
         keys: observed.keys,
         observed: observed.would_refuse.clone(),
         limits: limits(observed),
-        coverage: observed
-            .coverage
-            .clone()
-            .or_else(|| before.coverage.clone()),
+        coverage: observed.coverage.clone().or(before.coverage),
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),
-        conditions: next_conditions(observed, &before, evaluation),
-        ..before.clone()
+        replication: observed.replication.clone().filter(|known| *known != ReplicationStatus::default()),
+
+        guard_counter: refusals.counter,
+        unclaimed_counter: refusals.unclaimed_counter,
+        refused: refusals.total,
+        refusals: refusals.groups,
+
+        checked_at: observed.checked_at.map(time).or(before.checked_at),
+        last_claim_at: last.and_then(|last| last.last_claim_at).map(time).or(before.last_claim_at),
+        exempt_logins: last
+            .and_then(|last| last.exempt_logins.clone())
+            .map_or(before.exempt_logins, api::NameList::new),
+        unlisted_writers: last
+            .map_or(before.unlisted_writers, observing::unlisted_writers)
+            .filter(|_| boundary.spec.observes()),
+
+        // They describe the fields above.
+        problems: Vec::new(),
     };
 
-    let has_new_refusals = before.guard_counter.is_some() && newly_refused(observed) > 0;
-    if only_keys_were_taken(&before, &next) && !has_new_refusals {
-        return before;
-    }
-    // A first reading alone must not trigger a write, because an older CRD prunes the field.
-    if has_new_refusals || boundary.status.as_ref() != Some(&next) {
-        next.guard_counter = observed.counter.or(next.guard_counter);
-    }
-
+    next.problems = problems::of_boundary(observed, facts, evaluation, &next);
     next
 }
 
 /// The next `status.fence`.
-fn next_fence(observed: &BoundarySnapshot<'_>, before: &WriteBoundaryStatus) -> Option<Fence> {
-    let mut fence = activated_fence(observed)
+fn next_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
+    let fence = activated_fence(observed)
         .or_else(|| last_known_fence(observed.boundary, observed.fence.as_ref(), observed.now));
 
-    let stays_keyed = before.keys.is_some() && observed.keys.is_some();
-    if stays_keyed
-        && observed.unreported.fence.is_none()
-        && epoch(fence.as_ref()) < epoch(before.fence.as_ref())
-    {
-        // No rollback was found, so another replica has recorded a later reading.
-        fence.clone_from(&before.fence);
+    let before = observed.boundary.status.as_ref();
+    let keyed = before.filter(|before| before.keys.is_some() && observed.keys.is_some());
+    match keyed {
+        // No rollback was found, so another leader has recorded a later reading.
+        Some(before) if observed.unreported.fence.is_none() && epoch(fence.as_ref()) < fence_epoch(before) => {
+            before.fence.clone()
+        }
+        _ => fence,
     }
-
-    fence
 }
 
 /// The next conditions: those behind the verdict, then those about the store's health and about mode Observe.
@@ -389,97 +359,6 @@ fn next_conditions(
 
 fn epoch(fence: Option<&Fence>) -> Option<Epoch> {
     fence.map(|fence| fence.epoch)
-}
-
-/// Whether two statuses differ only because workers have taken more keys. With `epochs: Database` they do so
-/// all the time, so that alone must not cause a status write (docs/development/design.md, Invariant 5). The recorded
-/// epoch must only stay within the margin that a recovery skips.
-fn only_keys_were_taken(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
-    let has_same_floor = before
-        .keys
-        .zip(next.keys)
-        .is_some_and(|(before, next)| before.applied_floor == next.applied_floor);
-    let fences = before.fence.as_ref().zip(next.fence.as_ref());
-    let rise = fences.and_then(|(before, next)| next.epoch.get().checked_sub(before.epoch.get()));
-
-    has_same_floor
-        && rise.is_some_and(|rise| rise < recover::MARGIN / 2)
-        && WriteBoundaryStatus {
-            fence: before.fence.clone(),
-            keys: before.keys,
-            ..next.clone()
-        } == *before
-}
-
-/// The number of refused writes that the recorded status does not include. It is measured from the counter in
-/// the status, so that only the replica whose write succeeds counts them.
-fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
-    let Some(before) = &observed.boundary.status else {
-        return 0;
-    };
-
-    // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
-    let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
-    let is_same_server = observed
-        .last
-        .as_ref()
-        .zip(proven_on)
-        .is_none_or(|(last, server)| last.server == server);
-
-    match (before.guard_counter, observed.counter) {
-        _ if !is_same_server => 0,
-        (Some(previous), Some(now)) if previous <= now => now - previous,
-        // Wait for the next proof to read the counter.
-        (Some(_), None) => 0,
-        _ => observed.unreported.refused,
-    }
-}
-
-/// Maximum length in bytes of the description of a refused write. Keeps a status under 8 KiB.
-const MAX_REFUSAL_DESCRIPTION: usize = 240;
-
-/// The writes that were refused at the fence's epoch, including those that the last proof found.
-fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<RefusedWrites> {
-    let before = observed.boundary.status.as_ref()?;
-    // Writes counted in mode Observe were accepted, even if the mode has changed since.
-    if observed.boundary.spec.observes() || before.observed.is_some() {
-        return None;
-    }
-
-    let Some(epoch) = fence.map(|fence| fence.epoch) else {
-        return before.refused.clone();
-    };
-
-    // An owner that takes the fence itself moves it before the lock's status shows the new epoch. Keep the
-    // previous term's count until the lock has recorded it.
-    let is_ahead = observed.lock.and_then(|lock| lock.status.as_ref()?.epoch) < Some(epoch);
-    // With keys, the fence shows the highest epoch of any key. Its rise does not mean that the counted term
-    // has ended, so the count stays until further writes are refused.
-    let is_keyed = observed.keys.is_some();
-    let known = before
-        .refused
-        .as_ref()
-        .filter(|refused| refused.epoch >= epoch || is_ahead || is_keyed);
-
-    let added = newly_refused(observed);
-    // Before the first epoch the guard refused all writers, so those refusals belong to no term.
-    if added == 0 || before.fence.is_none() {
-        return known.cloned();
-    }
-
-    let earlier = known
-        .filter(|refused| refused.epoch == epoch)
-        .map_or(0, |refused| refused.count);
-    Some(RefusedWrites {
-        epoch,
-        count: earlier.saturating_add(added).min(Epoch::MAX_VALUE),
-        at: Time(truncate_to_seconds(observed.now)),
-        last: observed
-            .last
-            .as_ref()
-            .and_then(|last| last.last_refused.as_deref())
-            .map(|description| shorten(description, MAX_REFUSAL_DESCRIPTION)),
-    })
 }
 
 /// The fence that this process last read or set, or else the one in the status.
@@ -549,11 +428,17 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_store::proof::{ClaimForm, GuardScope, Profile};
+    use std::sync::Arc;
+
+    use fencedlock_store::{Examination, proof::{ClaimForm, GuardScope, Profile}};
     use serde_json::json;
 
     use super::*;
-    use crate::decide::deferral::only_reports_takeover;
+    use crate::decide::{boundary_snapshot::UnreportedResults, changes::boundary_needs_write, deferral::only_reports_takeover};
+
+    fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
+        super::decide(observed, &ProblemFacts::default())
+    }
 
     fn boundary(type_: &str) -> WriteBoundary {
         let spec = json!({"lockRef": {"name": "a"}, "type": type_});
@@ -618,29 +503,7 @@ mod tests {
 
     /// A boundary at epoch 7 of a lock whose owner has epoch 8.
     fn observed<'a>(boundary: &'a WriteBoundary, lock: &'a FencedLock) -> BoundarySnapshot<'a> {
-        BoundarySnapshot {
-            boundary,
-            lock: Some(lock),
-            lock_state: LockState::by(lock.status.as_ref()),
-            field_errors: Vec::new(),
-            evidence: Evidence::Unseen,
-            replication: None,
-            coverage: None,
-
-            is_activated: false,
-            fence: None,
-            keys: None,
-            counter: None,
-            health: StoreHealth::default(),
-            unreported: UnreportedResults::default(),
-            would_refuse: None,
-            proof: None,
-            drill: None,
-            last: None,
-
-            reconciled: None,
-            now: Timestamp::UNIX_EPOCH,
-        }
+        BoundarySnapshot::without_results(boundary, Some(lock))
     }
 
     /// The next status for a fence at `epoch`, a lock at epoch `lock`, and a proof that read
@@ -783,14 +646,15 @@ mod tests {
                 .status
             };
         let first = next(None, 10, 0, false);
-        assert_eq!(next(Some(&first), 500, 0, false), first);
-        assert_eq!(
-            next(Some(&first), 5, 0, false),
-            first,
+        let recorded = WriteBoundary { status: Some(first.clone()), ..boundary("Postgres") };
+        assert!(!boundary_needs_write(&recorded, &next(Some(&first), 500, 0, false)));
+        assert!(
+            !boundary_needs_write(&recorded, &next(Some(&first), 5, 0, false)),
             "another replica has read it later"
         );
         for (highest, applied_floor, went_back) in [(500, 100, false), (5, 0, true)] {
             let status = next(Some(&first), highest, applied_floor, went_back);
+            assert!(boundary_needs_write(&recorded, &status));
             assert_eq!(epoch(status.fence.as_ref()).map(Epoch::get), Some(highest));
             assert_eq!(
                 status.keys,
@@ -848,17 +712,6 @@ mod tests {
             Some((7, 5)),
             "the lock has not seen that yet"
         );
-    }
-
-    /// The API server prunes fields that its CRD lacks. That must not cause a write loop.
-    #[test]
-    fn counter_alone_does_not_trigger_a_status_write() {
-        let begun = boundary("Postgres").status.unwrap();
-        let dropped = WriteBoundaryStatus {
-            guard_counter: None,
-            ..counted(&begun, "Enforce", 7, 7, Some(40), 0)
-        };
-        assert_eq!(counted(&dropped, "Enforce", 7, 7, Some(40), 0), dropped);
     }
 
     /// A PostgreSQL sequence jumps ahead on a promoted standby.

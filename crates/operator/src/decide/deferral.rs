@@ -10,7 +10,9 @@ use fencedlock_rules::evidence::LockState;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::{
-    boundary::{BoundaryDecision, BoundarySnapshot, KnownFence},
+    boundary::BoundaryDecision,
+ boundary_snapshot::{BoundarySnapshot, KnownFence},
+ changes,
     enrolment,
 };
 
@@ -51,7 +53,7 @@ pub(crate) enum Deferral {
 }
 
 /// Returns what the status must wait for, if anything.
-pub(super) fn of_status(
+pub(crate) fn of_status(
     observed: &BoundarySnapshot<'_>,
     decision: &BoundaryDecision,
     is_reading_permissions: bool,
@@ -109,11 +111,10 @@ pub(super) fn only_reports_takeover(
         && fences.is_some_and(|(before, next)| before.epoch.get() + 1 == next.epoch.get())
         && decision.announcements.is_empty()
         && !decision.needs_reactivation
-        && without_takeover_details(before, lasting_proof)
-            == without_takeover_details(next, lasting_proof)
+        && !changes::boundary_differs(&without_takeover_details(before, lasting_proof), &without_takeover_details(next, lasting_proof))
 }
 
-/// The status without what a takeover changes: the fence, the messages of conditions, and the time of the proof if the
+/// The status without what a takeover changes: the fence, the messages, and the time of the proof if the
 /// recorded one, `lasting_proof`, is still good.
 fn without_takeover_details(
     status: &WriteBoundaryStatus,
@@ -127,9 +128,12 @@ fn without_takeover_details(
         proof.proven_at.clone_from(&lasting.proven_at);
     }
 
-    // The messages of conditions may name the epoch.
+    // The messages may name the epoch.
     for condition in &mut rest.conditions {
         condition.message.clear();
+    }
+    for problem in &mut rest.problems {
+        problem.message.clear();
     }
 
     rest

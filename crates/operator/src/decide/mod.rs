@@ -2,7 +2,8 @@
 
 pub(crate) mod activations;
 pub(crate) mod boundary;
-pub(crate) mod boundary_plan;
+pub(crate) mod boundary_snapshot;
+pub(crate) mod changes;
 pub(crate) mod closing;
 pub(crate) mod deferral;
 pub(crate) mod deletion;
@@ -16,7 +17,7 @@ mod observed;
 pub(crate) mod observing;
 pub(crate) mod orphans;
 pub(crate) mod problems;
-pub(crate) mod refusals;
+mod refusals;
 mod standbys;
 mod taken;
 mod terms;

@@ -15,7 +15,7 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::{
-    conditions::ActivationState, evidence::Evidence, owner::PodRead, schema::FieldError,
+    conditions::ActivationState, evidence::Evidence, lock::UnreadBoundaries, owner::PodRead, schema::FieldError,
 };
 use k8s_openapi::jiff::Timestamp;
 
@@ -63,8 +63,8 @@ pub enum BoundaryEntryState {
     Missing,
     /// A boundary of another lock.
     OtherLock(String),
-    /// The read failed, with the error message.
-    Unreadable(String),
+    /// The read failed.
+    Unreadable(UnreadBoundaries),
     /// This version cannot parse the object as a WriteBoundary, with the error message.
     Malformed(String),
     /// The boundary exists and refers to this lock.
@@ -78,6 +78,17 @@ pub enum BoundaryEntryState {
         /// Whether a backend can activate it.
         has_backend: bool,
     },
+}
+
+impl BoundaryEntryState {
+    /// The error, if the boundary may exist but its spec is unknown.
+    pub(super) fn read_error(&self) -> Option<String> {
+        match self {
+            Self::Unreadable(cause) => Some(cause.to_string()),
+            Self::Malformed(cause) => Some(cause.clone()),
+            Self::Missing | Self::OtherLock(_) | Self::Present { .. } => None,
+        }
+    }
 }
 
 /// The reason why a boundary's fence is unknown.
@@ -117,10 +128,8 @@ pub struct LockSnapshot {
     pub living: Option<BTreeSet<String>>,
     /// The lock's boundaries, starting with those in `spec.writeBoundaries`.
     pub boundaries: Vec<BoundaryEntry>,
-    /// The error message, if the boundaries could not be listed.
-    pub boundaries_unread: Option<String>,
-    /// Whether the API server refused that list.
-    pub is_list_refused: bool,
+    /// The error, if the boundaries could not be listed.
+    pub boundaries_unread: Option<UnreadBoundaries>,
     /// The block of epochs that is reserved for the lock's name (docs/development/design.md, Epochs).
     pub reservation: Result<Option<Reservation>, ReservationError>,
     /// The highest `status.epoch` that this process has seen for the lock's uid. If the status now shows a

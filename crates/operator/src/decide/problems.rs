@@ -17,9 +17,10 @@ use fencedlock_rules::{
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
-use super::{boundary::BoundarySnapshot, installation::note_hidden_problems, observing};
+use super::{boundary_snapshot::BoundarySnapshot, changes, installation::note_hidden_problems, observing};
 
 /// What the problems depend on, besides the boundary's snapshot.
+#[derive(Default)]
 pub(crate) struct ProblemFacts {
     /// Whether this process has finished an attempt at a proof.
     pub(crate) has_result: bool,
@@ -34,7 +35,7 @@ pub(crate) struct ProblemFacts {
     pub(crate) shared_writer: Option<SharedWriter>,
 }
 
-/// The problems that go with a boundary's next `status`. `next` has the recorded problems, and the time of the last proof.
+/// The problems that go with a boundary's next `status`.
 pub(crate) fn of_boundary(
     observed: &BoundarySnapshot<'_>,
     facts: &ProblemFacts,
@@ -46,11 +47,11 @@ pub(crate) fn of_boundary(
         !facts.has_result || observed.coverage.is_none() && status.coverage.is_some();
     if lacks_results
         && facts.preview.is_none()
-        && !status.problems.is_empty()
-        && boundary.status.as_ref() == Some(status)
+        && let Some(recorded) = &boundary.status
+        && has_same_findings(recorded, status)
     {
         // The process that recorded these problems had results that this one still lacks.
-        return status.problems.clone();
+        return recorded.problems.clone();
     }
 
     let lockout = refusals::lockout(boundary, &status.refusals, observed.now);
@@ -88,6 +89,18 @@ pub(crate) fn of_boundary(
             .as_ref()
             .map_or(observed.now, |time| time.0),
     )
+}
+
+/// Whether `recorded` has problems that may also describe `next`. The standbys come from polls, and any finding about
+/// them shows in other fields.
+fn has_same_findings(recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
+    let next = WriteBoundaryStatus {
+        problems: recorded.problems.clone(),
+        replication: recorded.replication.clone(),
+        ..next.clone()
+    };
+
+    !recorded.problems.is_empty() && !changes::boundary_differs(recorded, &next)
 }
 
 /// The findings among the results that the boundary's conditions derive from.

@@ -1,85 +1,153 @@
-//! Decides a boundary's `status.refusals`, and the Events about them on its lock. Pure.
+//! Counts a boundary's refused writes, and decides the Events about them on its lock. Pure.
+//!
+//! Start with [`Refusals`].
 
 use fencedlock_core::{
-    api::{RefusalCause, RefusalGroup, WriteBoundary, WriteBoundaryStatus, conditions::reason},
+    api::{Fence, RefusalCause, RefusalGroup, RefusedWrites, WriteBoundary, conditions::reason},
     epoch::Epoch,
     util::text::{shorten, truncate_to_seconds},
 };
 use fencedlock_rules::refusals::{describe, record};
-use fencedlock_store::{Examination, proof::examination::RefusalDetail};
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use fencedlock_store::proof::examination::RefusalDetail;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 
-use super::events::EventDraft;
+use super::{boundary_snapshot::BoundarySnapshot, events::EventDraft};
 
 /// The schema's limit for a login.
 const MAX_LOGIN: usize = 128;
+/// Maximum length in bytes of the description of a refused write. Keeps a status under 8 KiB.
+const MAX_DESCRIPTION: usize = 240;
 
-/// The refusals that a boundary's next status is the first to count.
-pub(crate) struct NewRefusals<'a> {
-    pub(crate) boundary: &'a WriteBoundary,
-    pub(crate) next: &'a WriteBoundaryStatus,
-    pub(crate) count: u64,
-    /// The report of the proof that read them.
-    pub(crate) examination: Option<&'a Examination>,
-    pub(crate) now: Timestamp,
+/// What a status remembers about refused writes. Each write is counted once, into both the total and a group.
+pub(super) struct Refusals {
+    /// `status.guardCounter`.
+    pub(super) counter: Option<u64>,
+    /// `status.unclaimedCounter`.
+    pub(super) unclaimed_counter: Option<u64>,
+    /// `status.refused`: the writes at the fence's epoch, whatever their cause.
+    pub(super) total: Option<RefusedWrites>,
+    /// `status.refusals`: the recent writes by cause, which only SQL guards record.
+    pub(super) groups: Vec<RefusalGroup>,
 }
 
-/// Adds the refusals to the recorded `status`. Returns the Events for the lock.
-pub(crate) fn update(new: &NewRefusals<'_>, status: &mut WriteBoundaryStatus) -> Vec<EventDraft> {
-    let detail = new
-        .examination
-        .map_or(&RefusalDetail::Unknown, |examination| {
-            &examination.refusal_detail
+impl Refusals {
+    pub(super) fn recorded(boundary: &WriteBoundary) -> Self {
+        let status = boundary.status.as_ref();
+        Self {
+            counter: status.and_then(|status| status.guard_counter),
+            unclaimed_counter: status.and_then(|status| status.unclaimed_counter),
+            total: status.and_then(|status| status.refused.clone()),
+            groups: status.map(|status| status.refusals.clone()).unwrap_or_default(),
+        }
+    }
+
+    /// Adds the writes that the recorded status does not include. `fence` is that of the next status. Returns their
+    /// number, and the Events for the lock.
+    pub(super) fn count(&mut self, observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> (u64, Vec<EventDraft>) {
+        let added = newly_refused(observed);
+        let last = observed.last.as_deref();
+        let detail = last.map_or(&RefusalDetail::Unknown, |last| &last.refusal_detail);
+        let (counts, login) = counts_by_cause(detail, added, self.unclaimed_counter.unwrap_or_default());
+
+        // Both counters in a status must be from one reading.
+        self.counter = observed.counter.or(self.counter);
+        if let RefusalDetail::Unclaimed(counter) = *detail
+            && last.is_some_and(|last| last.refused == self.counter)
+        {
+            self.unclaimed_counter = (counter > 0).then_some(counter.min(Epoch::MAX_VALUE));
+        }
+
+        // Writes that were counted in mode Observe were accepted, even if the mode has changed since.
+        let WriteBoundary { spec, status, .. } = observed.boundary;
+        if spec.observes() || status.as_ref().is_some_and(|before| before.observed.is_some()) {
+            self.total = None;
+            return (added, Vec::new());
+        }
+
+        let epoch = fence.map(|fence| fence.epoch);
+        if let Some(epoch) = epoch {
+            self.add_to_total(observed, epoch, added);
+        }
+        if spec.sql_tables().is_none() {
+            return (added, Vec::new());
+        }
+
+        (added, self.add_to_groups(observed, epoch, counts, login))
+    }
+
+    fn add_to_total(&mut self, observed: &BoundarySnapshot<'_>, epoch: Epoch, added: u64) {
+        // An owner that takes the fence itself moves it before the lock's status shows the new epoch. Keep the
+        // previous term's count until the lock has recorded it.
+        let is_ahead = observed.lock.and_then(|lock| lock.status.as_ref()?.epoch) < Some(epoch);
+        // With keys, the fence shows the highest epoch of any key. Its rise does not mean that the counted term
+        // has ended, so the count stays until further writes are refused.
+        let is_keyed = observed.keys.is_some();
+        self.total.take_if(|total| total.epoch < epoch && !is_ahead && !is_keyed);
+
+        // Before the first epoch the guard refused all writers, so those refusals belong to no term.
+        let before = observed.boundary.status.as_ref();
+        if added == 0 || before.is_none_or(|before| before.fence.is_none()) {
+            return;
+        }
+
+        let earlier = self.total.take().filter(|total| total.epoch == epoch).map_or(0, |total| total.count);
+        let description = observed.last.as_ref().and_then(|last| last.last_refused.as_deref());
+        self.total = Some(RefusedWrites {
+            epoch,
+            count: earlier.saturating_add(added).min(Epoch::MAX_VALUE),
+            at: Time(truncate_to_seconds(observed.now)),
+            last: description.map(|description| shorten(description, MAX_DESCRIPTION)),
         });
-    let baseline = status.unclaimed_counter.unwrap_or_default();
-
-    // Both counters in a status must be from one reading.
-    if let RefusalDetail::Unclaimed(counter) = *detail
-        && new
-            .examination
-            .is_some_and(|examination| examination.refused == new.next.guard_counter)
-    {
-        status.unclaimed_counter = (counter > 0).then_some(counter.min(Epoch::MAX_VALUE));
     }
 
-    let spec = &new.boundary.spec;
-    // Writes that were counted in mode Observe were accepted, even if the mode has changed since.
-    let has_observed = new
-        .boundary
-        .status
+    /// Returns an Event for each group that is new, or has a new login.
+    fn add_to_groups(
+        &mut self,
+        observed: &BoundarySnapshot<'_>,
+        epoch: Option<Epoch>,
+        counts: Vec<(RefusalCause, u64)>,
+        login: Option<&str>,
+    ) -> Vec<EventDraft> {
+        let mut events = Vec::new();
+        for (cause, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+            let group = RefusalGroup {
+                cause,
+                count,
+                last_at: Some(Time(truncate_to_seconds(observed.now))),
+                epoch: epoch.filter(|_| cause == RefusalCause::FormerOwner && observed.keys.is_none()),
+                logins: login.iter().map(|login| shorten(login, MAX_LOGIN)).collect(),
+            };
+            let event = event(&observed.boundary.name_any(), &group);
+            events.extend(record(&mut self.groups, group).then_some(event));
+        }
+
+        events
+    }
+}
+
+/// The number of refused writes that the recorded status does not include. It is measured from the counter in
+/// the status, so that only the process whose write succeeds counts them.
+fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
+    let Some(before) = &observed.boundary.status else {
+        return 0;
+    };
+
+    // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
+    let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
+    let is_same_server = observed
+        .last
         .as_ref()
-        .is_some_and(|before| before.observed.is_some());
-    if spec.observes() || has_observed || spec.sql_tables().is_none() {
-        return Vec::new();
+        .zip(proven_on)
+        .is_none_or(|(last, server)| last.server == server);
+
+    match (before.guard_counter, observed.counter) {
+        _ if !is_same_server => 0,
+        (Some(previous), Some(now)) if previous <= now => now - previous,
+        // Wait for the next proof to read the counter.
+        (Some(_), None) => 0,
+        _ => observed.unreported.refused,
     }
-
-    let (counts, login) = counts_by_cause(detail, new.count, baseline);
-
-    let epoch = new
-        .next
-        .fence
-        .as_ref()
-        .filter(|_| new.next.keys.is_none())
-        .map(|fence| fence.epoch);
-
-    let mut events = Vec::new();
-    for (cause, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
-        let group = RefusalGroup {
-            cause,
-            count,
-            last_at: Some(Time(truncate_to_seconds(new.now))),
-            epoch: epoch.filter(|_| cause == RefusalCause::FormerOwner),
-            logins: login
-                .iter()
-                .map(|login| shorten(login, MAX_LOGIN))
-                .collect(),
-        };
-        let event = event(&new.boundary.name_any(), &group);
-        events.extend(record(&mut status.refusals, group).then_some(event));
-    }
-
-    events
 }
 
 /// Divides `count` new refusals among their causes. Also returns the refused login, if the store reports it. `baseline`
@@ -129,7 +197,7 @@ fn event(boundary: &str, group: &RefusalGroup) -> EventDraft {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_store::sql_rules::PROFILE;
+    use fencedlock_store::{Examination, sql_rules::PROFILE};
     use serde_json::{Value, json};
 
     use super::*;
@@ -143,26 +211,26 @@ mod tests {
     ) -> (Vec<String>, Option<u64>) {
         let spec =
             json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": mode, "postgres": {}});
-        let boundary = json!({"metadata": {"name": "db"}, "spec": spec, "status": before});
-        let begun = Examination::begun(PROFILE, String::new(), String::new());
-        let new = NewRefusals {
-            boundary: &serde_json::from_value(boundary).unwrap(),
-            next: &serde_json::from_value(json!({"fence": {"epoch": 7}, "guardCounter": 10}))
-                .unwrap(),
-            count: 4,
-            examination: Some(&Examination {
-                refused: Some(10),
-                refusal_detail,
-                ..begun
-            }),
-            now: Timestamp::UNIX_EPOCH,
+        let mut status = before.clone();
+        (status["guardCounter"], status["unclaimedCounter"]) = (json!(6), json!(3));
+        let boundary = json!({"metadata": {"name": "db"}, "spec": spec, "status": status});
+        let boundary = serde_json::from_value(boundary).unwrap();
+        let examination = Examination {
+            refused: Some(10),
+            refusal_detail,
+            ..Examination::begun(PROFILE, String::new(), String::new())
         };
-        let mut status = WriteBoundaryStatus {
-            unclaimed_counter: Some(3),
-            ..Default::default()
+        let observed = BoundarySnapshot {
+            counter: Some(10),
+            last: Some(examination.into()),
+            ..BoundarySnapshot::without_results(&boundary, None)
         };
-        let events = update(&new, &mut status);
-        assert_eq!(events.len(), status.refusals.len());
+
+        let mut status = Refusals::recorded(&boundary);
+        let fence = serde_json::from_value(json!({"epoch": 7})).unwrap();
+        let (added, events) = status.count(&observed, Some(&fence));
+        assert_eq!((added, events.len()), (4, status.groups.len()));
+
         let note = |event: EventDraft| {
             event
                 .note

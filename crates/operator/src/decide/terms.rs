@@ -16,7 +16,7 @@ use super::{
 /// The number of terms to keep, which is the schema's limit for the field.
 const MAX_TERMS: usize = 10;
 
-/// Computes the terms for the status `after`, which must still contain the terms of `before`.
+/// Computes the terms for the status `after`, which replaces `before`.
 pub(super) fn next(
     before: &FencedLockStatus,
     after: &FencedLockStatus,
@@ -25,11 +25,6 @@ pub(super) fn next(
     now: &Time,
 ) -> Vec<OwnerTerm> {
     let mut terms = before.terms.clone();
-    if before == after {
-        // An older CRD prunes the field, so a change to the terms alone would cause a write loop.
-        return terms;
-    }
-
     if let Some(term) = term_from_grant(before).filter(|term| is_later(term, &terms)) {
         terms.insert(0, term);
     }
@@ -316,13 +311,6 @@ mod tests {
         );
     }
 
-    /// An older CRD prunes the field on every write.
-    #[test]
-    fn terms_alone_do_not_trigger_a_status_write() {
-        let dropped = held(7, "x", "Active", 5);
-        assert_eq!(replace_status(&dropped, dropped.clone(), 50), dropped);
-    }
-
     #[test]
     fn owners_that_take_the_fence_themselves_have_terms_too() {
         let mut status = FencedLockStatus::default();
@@ -379,7 +367,7 @@ mod tests {
     }
 
     proptest! {
-        /// Holds for any sequence of statuses, even if the terms are pruned in between.
+        /// Holds for any sequence of statuses, even if one of them has no terms.
         #[test]
         fn terms_never_repeat_an_epoch(steps in prop::collection::vec((0..5, any::<bool>()), 11..40)) {
             let mut status = FencedLockStatus::default();

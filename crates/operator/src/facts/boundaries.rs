@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use fencedlock_core::api::{BoundaryType, FencedLock, WriteBoundary};
-use fencedlock_rules::{conditions::ActivationState, evidence::Evidence, transactions};
+use fencedlock_rules::{lock::UnreadBoundaries, conditions::ActivationState, evidence::Evidence, transactions};
 use fencedlock_store::{Owner, fence::owner};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, ResourceExt, api::ListParams};
@@ -31,10 +31,10 @@ pub(crate) async fn cached_boundaries(
     shard: &Shard,
     key: &ObjectKey,
     lock: &FencedLock,
-) -> (Vec<BoundaryEntry>, Option<WatchError>) {
-    let unread = wait_until_started(&shard.caches.watches.boundaries)
+) -> (Vec<BoundaryEntry>, Option<UnreadBoundaries>) {
+    let failure = wait_until_started(&shard.caches.watches.boundaries)
         .await
-        .err();
+        .err().map(|error| unread(&error));
 
     let unlisted = shard
         .caches
@@ -43,12 +43,19 @@ pub(crate) async fn cached_boundaries(
         .into_iter()
         .map(|boundary| boundary.name().to_owned());
 
-    let state_of = |name: &str| match &unread {
-        Some(cause) => BoundaryEntryState::Unreadable(cause.message()),
+    let state_of = |name: &str| match &failure {
+        Some(cause) => BoundaryEntryState::Unreadable(cause.clone()),
         None => state(shard, lock, shard.caches.boundaries.get(&key.sibling(name))),
     };
 
-    (boundary_entries(lock, unlisted, state_of), unread)
+    (boundary_entries(lock, unlisted, state_of), failure)
+}
+
+fn unread(error: &WatchError) -> UnreadBoundaries {
+    match error {
+        WatchError::Refused(_) => UnreadBoundaries::Refused(error.message()),
+        WatchError::Failing(_) => UnreadBoundaries::Failed(error.message()),
+    }
 }
 
 /// The name of the ServiceAccount that one of the lock's boundaries fences.
@@ -133,8 +140,7 @@ pub(crate) async fn read_boundaries(
         Err(error) => {
             return match request.classify(&error) {
                 Error::Forbidden(permission) => {
-                    observed.boundaries_unread = Some(WatchError::Refused(permission).message());
-                    observed.is_list_refused = true;
+                    observed.boundaries_unread = Some(unread(&WatchError::Refused(permission)));
                     Ok(())
                 }
                 other => Err(other),
@@ -150,7 +156,6 @@ pub(crate) async fn read_boundaries(
     let lookup = |boundary: &str| state(shard, &observed.lock, found.get(boundary).cloned());
     observed.boundaries = boundary_entries(&observed.lock, referring, lookup);
     observed.boundaries_unread = None;
-    observed.is_list_refused = false;
 
     let owner = observed.lock.status.as_ref().and_then(owner);
     observed.activations = owner.map_or_else(BTreeMap::new, |owner| {

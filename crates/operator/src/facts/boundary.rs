@@ -12,8 +12,8 @@ use fencedlock_store::{Activation, Examination, Owner, fence};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::{
-    decide::{boundary::BoundarySnapshot, boundary_plan::BoundaryContext, deletion, installation},
-    facts::{boundaries::evidence, ledger, lock::older_lock, orphans, problems, service_account},
+    decide::{boundary_snapshot::BoundarySnapshot, deletion, installation},
+    facts::{boundaries::evidence, ledger, lock::older_lock, orphans, service_account},
     objects::key::ObjectKey,
     shard::{Shard, activation_id},
     state::{background::JobProgress, schema_errors},
@@ -147,24 +147,9 @@ pub(crate) fn gather<'a>(
             .or_else(|| transactions::coverage(&boundary.spec))
             .or_else(|| shard.jobs.coverage.get(boundary)),
         last,
+        checked_at: shard.jobs.proofs.checked_at(boundary),
         reconciled,
         now,
-    }
-}
-
-/// Gathers the remaining inputs to a boundary's plan. `will_read_permissions` means that this reconcile starts a read.
-pub(crate) async fn context(
-    shard: &Shard,
-    key: &ObjectKey,
-    observed: &BoundarySnapshot<'_>,
-    will_read_permissions: bool,
-) -> BoundaryContext {
-    let boundary = observed.boundary;
-    BoundaryContext {
-        problems: problems::of_boundary(shard, observed).await,
-        updated: shard.jobs.proofs.times(boundary),
-        is_reading_permissions: will_read_permissions || shard.jobs.coverage.is_running(key),
-        are_locks_waiting: shard.lock_queue.has_backlog(),
     }
 }
 

@@ -11,7 +11,7 @@ use fencedlock_store::OperatorIdentity;
 
 use crate::{
     decide::{
-        BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary::BoundarySnapshot,
+        BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary_snapshot::BoundarySnapshot,
         installation::note_hidden_problems, orphans, problems::ProblemFacts,
     },
     objects::key::{ObjectKey, key_of},

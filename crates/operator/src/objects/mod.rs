@@ -1,6 +1,5 @@
 //! Types for watched objects: Leases, and FencedLocks and WriteBoundaries that may be malformed.
 
-pub(crate) mod display;
 pub(crate) mod fingerprint;
 pub(crate) mod key;
 pub(crate) mod lease;

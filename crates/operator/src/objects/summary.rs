@@ -11,7 +11,7 @@ use fencedlock_core::api::{
 use fencedlock_core::epoch::Holder;
 use k8s_openapi::jiff::Timestamp;
 
-use super::{display::DisplayDigest, fingerprint::fingerprint, protection::Protection};
+use super::{fingerprint::fingerprint, protection::Protection};
 
 /// An object that has a summary.
 pub(crate) trait Summarise: Sized {
@@ -32,9 +32,7 @@ pub(crate) struct LockSummary {
     pub(crate) fenced: Option<Fenced>,
     pub(crate) grant: Option<OwnerGrant>,
     pub(crate) valid_until: Option<Timestamp>,
-    pub(crate) deletion_policy: Option<DeletionPolicy>,
     pub(crate) protection: Protection,
-    pub(crate) display: DisplayDigest,
     /// A 64-bit Bloom filter of the names in `spec.writeBoundaries`.
     boundary_filter: u64,
     /// The fingerprint of the grant's holder, if there is a grant.
@@ -79,12 +77,7 @@ impl Summarise for FencedLock {
                 .and_then(|status| status.owner.as_ref())
                 .map(|owner| owner.grant),
             valid_until: status.and_then(|status| Some(status.valid_until.as_ref()?.0)),
-            deletion_policy: status.and_then(|status| status.deletion_policy),
             protection: Protection::new(lock, problems),
-            display: DisplayDigest::new(
-                problems,
-                status.and_then(|status| status.holder_name.as_deref()),
-            ),
             holder: status
                 .and_then(|status| status.grant.as_ref())
                 .map(|grant| fingerprint(&grant.holder)),

@@ -4,11 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Problem, ReplicationStatus, WriteBoundary, WriteBoundaryStatus,
+    BoundaryVerdict, Problem, FencedLock, WriteBoundary, WriteBoundaryStatus,
     conditions::{self, ConditionDraft, Truth, boundary as on_boundary, reason},
 };
 use fencedlock_rules::{
-    counts_reset::CountsReset,
     coverage::{Guard, GuardId, declared_ids},
     problems::{BOUNDARY_BOUNDS, bounded},
     schema,
@@ -20,8 +19,9 @@ use super::{boundary_intake, boundary_jobs::PlannedJobs};
 use crate::{
     decide,
     decide::{
-        boundary::{BoundaryDecision, BoundarySnapshot},
-        boundary_plan::{self, BoundaryPlan},
+        boundary::BoundaryDecision,
+ boundary_snapshot::BoundarySnapshot,
+ changes,
         deferral,
         deferral::Deferral,
         deletion,
@@ -29,7 +29,7 @@ use crate::{
     error::{Error, run_isolated},
     facts,
     metrics::ReconcileKind,
-    objects::{display::DisplayDigest, key::ObjectKey, parsed::Malformed},
+    objects::{key::ObjectKey, parsed::Malformed},
     queue::RequeueAfter,
     settings::{POLL_INTERVAL, wait_until},
     shard::Shard,
@@ -108,42 +108,26 @@ async fn update_status(
     }
 
     let observed = facts::boundary::gather(shard, key, boundary, &declaration, hides_fence);
-    let context = facts::boundary::context(shard, key, &observed, jobs.reads_permissions()).await;
-    let plan = boundary_plan::decide(&observed, &context);
+    let problems = facts::problems::of_boundary(shard, &observed).await;
+    let decision = decide::boundary::decide(&observed, &problems);
 
-    set_queue_priority(shard, key, boundary, &observed, &plan.decision);
-    publish_guard(shard, key, &observed, plan.decision.is_guard_proven);
+    set_queue_priority(shard, key, boundary, &observed, &decision);
+    publish_guard(shard, key, &observed, decision.is_guard_proven);
     if declaration.unproven.is_none() {
-        record_guard(shard, boundary, &plan.decision.status);
+        record_guard(shard, boundary, &decision.status);
     }
 
-    match plan.deferral {
+    let is_reading_permissions = jobs.reads_permissions() || shard.jobs.coverage.is_running(key);
+    let are_locks_waiting = shard.lock_queue.has_backlog();
+    match deferral::of_status(&observed, &decision, is_reading_permissions, are_locks_waiting) {
         Some(Deferral::Permissions | Deferral::Enrolment) => Ok(None),
         Some(Deferral::OtherLocks) => Ok(Some(TAKEOVER_REPORT_DELAY)),
-        None => Box::pin(report(shard, key, boundary, &observed, plan)).await,
-    }
-}
-
-/// Writes the planned status and Events, unless another leader has recorded a status that may be newer.
-async fn report(
-    shard: &Shard,
-    key: &ObjectKey,
-    boundary: &WriteBoundary,
-    observed: &BoundarySnapshot<'_>,
-    plan: BoundaryPlan,
-) -> Result<RequeueAfter, Error> {
-    // A rolled-back fence never waits: it is raised again only after the status shows the rollback.
-    let may_write = plan.decision.needs_reactivation
-        || shard.jobs.proofs.may_record(key, &plan.decision.status);
-
-    if may_write {
-        write(shard, key, boundary, plan.decision, plan.status).await?;
-        if let Some(lock) = observed.lock.filter(|_| !plan.lock_events.is_empty()) {
-            shard.writers.events.publish(lock, plan.lock_events);
+        None => {
+            let until = decision.until;
+            Box::pin(report(shard, key, boundary, observed.lock, decision)).await?;
+            Ok(until.map(wait_until))
         }
     }
-
-    Ok(plan.until.map(wait_until))
 }
 
 /// Tells the queue whether the boundary may wait among the retries: its store fails, and it has no proof to lose.
@@ -167,94 +151,56 @@ fn set_queue_priority(
         .set_failing(key, store_fails && !has_proof);
 }
 
-/// Records the status if it has changed, and then publishes its Events.
-async fn write(
+/// Stores the decided status and then publishes its Events, unless another leader has recorded one that may be newer.
+async fn report(
     shard: &Shard,
     key: &ObjectKey,
     boundary: &WriteBoundary,
+    lock: Option<&FencedLock>,
     decision: BoundaryDecision,
-    next: WriteBoundaryStatus,
 ) -> Result<(), Error> {
+    // A rolled-back fence never waits: it is raised again only after the status shows the rollback.
     if decision.needs_reactivation {
         // The lock's next reconcile repeats the activation.
         shard.jobs.activations.forget(key);
+    } else if !shard.jobs.proofs.may_record(key, &decision.status) {
+        return Ok(());
     }
 
-    let before = boundary.status.clone().unwrap_or_default();
-    let display = DisplayDigest::new(&next.problems, next.mode);
-    let written_display = shard
-        .caches
-        .boundaries
-        .derived(key, |derived| derived.written_display)
-        .flatten();
-    let has_new_display = display.needs_write(
-        DisplayDigest::new(&before.problems, before.mode),
-        written_display,
-    );
-
-    let has_new_details = has_new_display
-        || CountsReset::of(boundary).is_some_and(|reset| reset.has_first_claim(&before, &next))
-        || shard
-            .caches
-            .failovers
-            .needs_write(key, next.replication.as_ref());
-
-    let recorded = if boundary.status.as_ref() == Some(&decision.status) && !has_new_details {
-        decision.status
-    } else {
-        let replication = next.replication.clone();
-        let written = shard
-            .writers
-            .statuses
-            .record_boundary(boundary.clone(), next)
-            .await;
-
-        // The write's watch event requeues the lock. If the write is rejected, as by an outdated CRD, the
-        // lock must still see the evidence.
-        let written = written.inspect_err(|_| {
-            shard
-                .lock_queue
-                .push(&key.sibling(&boundary.spec.lock_ref.name));
-        })?;
-
-        remember_write(shard, key, written, replication, display)
-    };
-
-    shard
-        .metrics
-        .refused(boundary.spec.type_, decision.newly_refused);
-    let events = [
-        decision.announcements,
-        shard.caches.failovers.take_events(key),
-    ]
-    .concat();
-    shard.writers.events.publish(boundary, events);
-
+    let recorded = store(shard, key, boundary, decision.status).await?;
     shard.jobs.proofs.mark_reported(key, &recorded);
+    shard.metrics.refused(boundary.spec.type_, decision.newly_refused);
+
+    let events = [decision.announcements, shard.caches.failovers.take_events(key)].concat();
+    shard.writers.events.publish(boundary, events);
+    if let Some(lock) = lock.filter(|_| !decision.lock_events.is_empty()) {
+        shard.writers.events.publish(lock, decision.lock_events);
+    }
+
     Ok(())
 }
 
-/// Updates what this process remembers about a boundary whose status it has written with this `replication` and
-/// `display`. Returns the stored status.
-fn remember_write(
+/// Writes the status if it needs a write. Returns the stored one.
+async fn store(
     shard: &Shard,
     key: &ObjectKey,
-    written: WriteBoundary,
-    replication: Option<ReplicationStatus>,
-    display: DisplayDigest,
-) -> WriteBoundaryStatus {
-    let recorded = written.status.clone().unwrap_or_default();
-    shard
-        .caches
-        .failovers
-        .mark_written(key, replication, recorded.replication.clone());
-    shard.caches.boundaries.store_own_write(written);
-    shard
-        .caches
-        .boundaries
-        .derived(key, |derived| derived.written_display = Some(display));
+    boundary: &WriteBoundary,
+    next: WriteBoundaryStatus,
+) -> Result<WriteBoundaryStatus, Error> {
+    if !changes::boundary_needs_write(boundary, &next) {
+        return Ok(boundary.status.clone().unwrap_or_default());
+    }
 
-    recorded
+    let written = shard.writers.statuses.record_boundary(boundary.clone(), next).await;
+    // The write's watch event requeues the lock. If the write is rejected, the lock must still see the evidence.
+    let written = written.inspect_err(|_| {
+        shard.lock_queue.push(&key.sibling(&boundary.spec.lock_ref.name));
+    })?;
+
+    let recorded = written.status.clone().unwrap_or_default();
+    shard.caches.failovers.mark_written(key, recorded.replication.clone());
+    shard.caches.boundaries.store_own_write(written);
+    Ok(recorded)
 }
 
 /// Adds an enforcing guard to the operator's record of guards, and removes one that has stopped enforcing.

@@ -23,8 +23,24 @@ use crate::{
     facts::deletion::live_objects,
     objects::{key::ObjectKey, parsed::ParsedObject},
     shard::Shard,
-    state::{background::with_timeout, guard_record::EntryId},
+    state::{
+        background::{JobFailure, with_timeout},
+        guard_record::EntryId,
+    },
 };
+
+/// Why an attempt to open a guard failed.
+#[derive(Debug, thiserror::Error)]
+enum OpenError {
+    /// The boundary or its lock could not be read.
+    #[error("{}", .0.cause)]
+    Unconfirmed(JobFailure),
+    #[error("a status still reports it as proven")]
+    StillProven,
+    /// The store did not open it.
+    #[error("{}", .0.cause)]
+    Store(JobFailure),
+}
 
 /// The time in which a replacement, as by `kubectl replace --force`, keeps the guard closed.
 const REPLACEMENT_TIME: Duration = Duration::from_secs(2);
@@ -217,11 +233,16 @@ impl Deletion {
     }
 
     /// Reads the boundary and its lock without the cache, and decides what to do about the guard.
+<<<<<<< HEAD
     async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), String> {
         let read = Box::pin(live_objects(&self.shard.client, &self.boundary));
+=======
+    async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), OpenError> {
+        let read = Box::pin(live_objects(&self.shard.client, &self.boundary.object));
+>>>>>>> b7139b30 (operator: Type the errors of the heartbeat, the record and deletions)
         let live = with_timeout(self.shard.settings.reconcile_timeout, read)
             .await
-            .map_err(|error| error.cause)?;
+            .map_err(OpenError::Unconfirmed)?;
 
         Ok((
             deletion::next_step(self.deleted, &self.boundary, &live),
@@ -230,7 +251,7 @@ impl Deletion {
     }
 
     /// Opens the guard, or returns `false` if it is to stay closed.
-    async fn try_open(&self, opener: &dyn Backend, was_confirmed: bool) -> Result<bool, String> {
+    async fn try_open(&self, opener: &dyn Backend, was_confirmed: bool) -> Result<bool, OpenError> {
         let shard = &self.shard;
         let key = &self.id.boundary;
         let _turn = self.queue.acquire().await;
@@ -240,7 +261,7 @@ impl Deletion {
             Ok((DeletionStep::Open, live)) => live.boundary,
             Ok((DeletionStep::Keep, _)) => return Ok(false),
             Ok((DeletionStep::AwaitStatus, _)) => {
-                return Err("a status still reports it as proven".to_owned());
+                return Err(OpenError::StillProven);
             }
             // Helm deletes the operator's permissions together with its Deployment.
             Err(_) if was_confirmed && shard.jobs.cleanups.stopping.is_cancelled() => None,
@@ -270,7 +291,7 @@ impl Deletion {
 
         let stays_closed = with_timeout(shard.settings.proof_timeout, opening)
             .await
-            .map_err(|error| error.cause)?;
+            .map_err(OpenError::Store)?;
         if stays_closed {
             if !shard.caches.boundaries.contains(key) {
                 let note = "the guard belongs to an earlier boundary of this name, and still refuses writes: \

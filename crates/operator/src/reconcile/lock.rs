@@ -8,7 +8,7 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        Fenced, FencedLock, FencedLockStatus, Problem, Verdict,
+        Fenced, FencedLock, Problem, Verdict,
         conditions::{find, lock as on_lock, reason},
     },
     epoch::{
@@ -29,13 +29,13 @@ use super::activation;
 use crate::{
     decide::{
         BoundaryEntryState, Freshness, LockDecision, LockSnapshot, RequiredRead, UnreadFence,
-        closing::owner_at, events, holder,
+        changes, closing::owner_at, events, holder,
     },
     error::Error,
     facts,
     facts::lock::fresh_lock,
     metrics::ReconcileKind,
-    objects::{display::DisplayDigest, key::ObjectKey, parsed::Malformed},
+    objects::{key::ObjectKey, parsed::Malformed},
     queue::RequeueAfter,
     settings::{POLL_INTERVAL, wait_until},
     shard::Shard,
@@ -248,7 +248,7 @@ async fn apply(
         }
     };
 
-    let lock = store(shard, key, &observed, &decision).await?;
+    let lock = store(shard, &observed, &decision).await?;
     shard.measure_grant(&lock, decision.grant.began.is_some(), started);
     shard
         .lock_queue
@@ -262,43 +262,6 @@ async fn apply(
     }
 
     Ok(Next::Wait(requeue_after(shard, &observed, &decision)))
-}
-
-/// Writes the status and then the Events of a decision, unless that is unnecessary. Returns the stored lock.
-async fn store(
-    shard: &Shard,
-    key: &ObjectKey,
-    observed: &LockSnapshot,
-    decision: &LockDecision,
-) -> Result<Arc<FencedLock>, Error> {
-    let next = &decision.status;
-    let before = observed.lock.status.clone().unwrap_or_default();
-    // `validUntil` alone causes a write only if it is later, so that replicas do not overwrite each other.
-    let valid_until = next.valid_until.as_ref().map(|time| time.0);
-
-    let display = DisplayDigest::new(&next.problems, next.holder_name.as_deref());
-    let written_display = shard
-        .caches
-        .locks
-        .derived(key, |derived| derived.written_display)
-        .flatten();
-    let has_new_details = shard.caches.locks.matches(key, |cached| {
-        cached.valid_until < valid_until
-            || cached.deletion_policy != next.deletion_policy
-            || display.needs_write(cached.display, written_display)
-    });
-
-    let with_recorded_details = FencedLockStatus {
-        valid_until: before.valid_until.clone(),
-        problems: before.problems.clone(),
-        holder_name: before.holder_name.clone(),
-        ..next.clone()
-    };
-    if before == with_recorded_details && !has_new_details {
-        return Ok(Arc::clone(&observed.lock));
-    }
-
-    record_status(shard, key, observed, decision, &before, display).await
 }
 
 /// Raises the reservation if the decision requires it. The inner error is one that the lock's status reports.
@@ -325,15 +288,16 @@ async fn reserve_epochs(
     }))
 }
 
-/// Writes the decided status, updates what this process remembers about the lock, and publishes the Events.
-async fn record_status(
+/// Writes the decided status if it needs a write, and then publishes the Events. Returns the stored lock.
+async fn store(
     shard: &Shard,
-    key: &ObjectKey,
     observed: &LockSnapshot,
     decision: &LockDecision,
-    before: &FencedLockStatus,
-    display: DisplayDigest,
 ) -> Result<Arc<FencedLock>, Error> {
+    if !changes::lock_needs_write(&observed.lock, &decision.status) {
+        return Ok(Arc::clone(&observed.lock));
+    }
+
     let written = shard
         .writers
         .statuses
@@ -342,13 +306,9 @@ async fn record_status(
 
     let recorded = Arc::new(written.clone());
     shard.caches.locks.store_own_write(written);
-    shard
-        .caches
-        .locks
-        .derived(key, |derived| derived.written_display = Some(display));
 
     shard.track_highest_epoch(&recorded);
-    if before.epoch != decision.status.epoch {
+    if observed.lock.status.as_ref().and_then(|before| before.epoch) != decision.status.epoch {
         facts::fences::forget_fences(shard, &observed.boundaries);
     }
 

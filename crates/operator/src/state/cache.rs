@@ -15,7 +15,6 @@ use tokio::sync::watch;
 
 use super::compressed::{Compressed, Compressor};
 use crate::objects::{
-    display::DisplayDigest,
     key::{ObjectKey, key_of},
     parsed::{Malformed, ParsedObject},
     summary::Summarise,
@@ -53,8 +52,6 @@ pub(crate) struct DerivedData {
     pub(crate) schema_errors: Option<(u64, Box<[FieldError]>)>,
     /// The fingerprint of a lock's uid and the highest epoch seen for it.
     pub(crate) highest_epoch: Option<(u64, Epoch)>,
-    /// What this process last wrote into the status.
-    pub(crate) written_display: Option<DisplayDigest>,
 }
 
 impl<S> Entry<S> {

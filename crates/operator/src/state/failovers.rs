@@ -1,6 +1,5 @@
 //! Keeps `status.replication` of each boundary between a backend's reading and the status write. The status is the
-//! lasting memory. This copy also bridges a status that loses the field: under an older CRD, or when the boundary is
-//! recreated.
+//! lasting memory. This copy also outlasts a boundary that is recreated.
 
 use std::{
     collections::HashMap,
@@ -38,8 +37,6 @@ struct Memory {
     known: ReplicationStatus,
     /// The value in the status.
     recorded: Option<ReplicationStatus>,
-    /// The value that this process wrote last. An older CRD prunes it, so it is not written twice.
-    written: Option<ReplicationStatus>,
     /// The readings that changed `known` since the last status write. They are applied again if another replica
     /// writes first.
     unwritten: Vec<Reading>,
@@ -73,7 +70,6 @@ impl Memory {
             uid: boundary.metadata.uid.clone(),
             known,
             recorded: None,
-            written: None,
             unwritten: Vec::new(),
             events: Vec::new(),
             latest: None,
@@ -113,7 +109,6 @@ impl Memory {
         }
 
         self.recorded = recorded.cloned();
-        self.written = None;
     }
 
     fn observe(&mut self, reading: &Reading) {
@@ -228,32 +223,12 @@ impl Failovers {
         }
     }
 
-    /// Whether `next` alone is a reason to write the status. Learning a server's identity for the first time is not.
-    pub(crate) fn needs_write(&self, key: &ObjectKey, next: Option<&ReplicationStatus>) -> bool {
-        let all = self.0.lock();
-        let Some((memory, next)) = all.get(key).zip(next) else {
-            return false;
-        };
-
-        let is_news = memory.recorded.as_ref().map_or_else(
-            || !next.standbys.is_empty() || next.recovery.is_some(),
-            |recorded| recorded != next,
-        );
-        is_news && memory.written.as_ref() != Some(next)
-    }
-
-    /// Records that `sent` was written, and that the API server stored it as `stored`.
-    pub(crate) fn mark_written(
-        &self,
-        key: &ObjectKey,
-        sent: Option<ReplicationStatus>,
-        stored: Option<ReplicationStatus>,
-    ) {
+    /// Records the value that this process has written.
+    pub(crate) fn mark_written(&self, key: &ObjectKey, stored: Option<ReplicationStatus>) {
         if let Some(memory) = self.0.lock().get_mut(key) {
-            if sent.as_ref() == Some(&memory.known) {
+            if stored.as_ref() == Some(&memory.known) {
                 memory.unwritten.clear();
             }
-            memory.written = sent;
             memory.recorded = stored;
         }
     }
@@ -279,7 +254,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::decide::failover::tests::{LOCK, boundary, reading, summary};
+    use crate::decide::{changes::boundary_needs_write, failover::tests::{LOCK, boundary, reading, summary}};
 
     /// An operator process.
     #[derive(Default)]
@@ -294,16 +269,17 @@ mod tests {
         }
 
         /// Writes the status if necessary. Returns whether it did, and what is known.
-        fn reconcile(&self, object: &mut WriteBoundary, is_pruned: bool) -> (bool, String) {
+        fn reconcile(&self, object: &mut WriteBoundary) -> (bool, String) {
             let key = key_of(object);
             self.0.follow(object, LOCK);
             let next = self.0.get(&key);
-            let writes = self.0.needs_write(&key, next.as_ref());
+            let mut status = object.status.get_or_insert_default().clone();
+            status.replication.clone_from(&next);
+
+            let writes = boundary_needs_write(object, &status);
             if writes {
-                let status = object.status.get_or_insert_default();
-                status.replication = next.clone().filter(|_| !is_pruned);
-                self.0
-                    .mark_written(&key, next.clone(), status.replication.clone());
+                object.status = Some(status);
+                self.0.mark_written(&key, next.clone());
             }
             (writes, summary(&next.unwrap()))
         }
@@ -317,24 +293,24 @@ mod tests {
     fn evidence_outlasts_the_process_and_is_written_once() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
         assert_eq!(
-            first.read(&object, "p sync").reconcile(&mut object, false),
+            first.read(&object, "p sync").reconcile(&mut object),
             (false, String::new())
         );
         assert_eq!(
             first
                 .read(&object, "p async a")
-                .reconcile(&mut object, false),
+                .reconcile(&mut object),
             (true, "a:AtRisk".into())
         );
         assert_eq!(
-            second.read(&object, "p sync").reconcile(&mut object, false),
+            second.read(&object, "p sync").reconcile(&mut object),
             (true, "a:Missing".into())
         );
         for replica in [first, second] {
             assert_eq!(
                 replica
                     .read(&object, "p sync")
-                    .reconcile(&mut object, false),
+                    .reconcile(&mut object),
                 (false, "a:Missing".into())
             );
         }
@@ -346,18 +322,18 @@ mod tests {
         second.read(&object, "p async b");
         first
             .read(&object, "p async a")
-            .reconcile(&mut object, false);
+            .reconcile(&mut object);
         assert_eq!(
-            second.reconcile(&mut object, false),
+            second.reconcile(&mut object),
             (true, "a:Missing b:AtRisk".into())
         );
 
         second.read(&object, "p async a b");
         first
             .read(&object, "a async b")
-            .reconcile(&mut object, false);
+            .reconcile(&mut object);
         assert_eq!(
-            second.reconcile(&mut object, false),
+            second.reconcile(&mut object),
             (false, "b:AtRisk recover".into())
         );
     }
@@ -367,13 +343,13 @@ mod tests {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
         first
             .read(&object, "p sync a")
-            .reconcile(&mut object, false);
+            .reconcile(&mut object);
         second.read(&object, "p sync a");
         let early = Instant::now();
         assert_eq!(
             first
                 .read(&object, "a<p sync")
-                .reconcile(&mut object, false),
+                .reconcile(&mut object),
             (true, String::new())
         );
 
@@ -381,7 +357,7 @@ mod tests {
         let late_reading =
             |after| Vec::from_iter((early > after).then(|| (early, reading("p sync a"))));
         second.0.update(&key_of(&object), late_reading);
-        assert_eq!(second.reconcile(&mut object, false), (false, String::new()));
+        assert_eq!(second.reconcile(&mut object), (false, String::new()));
     }
 
     #[test]
@@ -393,7 +369,7 @@ mod tests {
         };
         second.read(&object, "p sync");
         first.read(&object, "p sync").read(&object, "p! sync");
-        first.reconcile(&mut object, false);
+        first.reconcile(&mut object);
 
         second.read(&object, "p! sync");
         assert_eq!(floor(&second), floor(&first));
@@ -404,22 +380,23 @@ mod tests {
     }
 
     #[test]
-    fn evidence_outlasts_a_pruned_field_and_a_recreated_boundary() {
+    fn evidence_outlasts_a_recreated_boundary() {
         let (mut object, replica) = (object(), Replica::default());
         replica.read(&object, "p async a").read(&object, "p sync");
         assert_eq!(
-            replica.reconcile(&mut object, true),
+            replica.reconcile(&mut object),
             (true, "a:Missing".into())
         );
         assert_eq!(
-            replica.read(&object, "p sync").reconcile(&mut object, true),
+            replica.read(&object, "p sync").reconcile(&mut object),
             (false, "a:Missing".into())
         );
 
         replica.0.deleted(&key_of(&object));
         object.metadata.uid = Some("another".into());
+        object.status = None;
         assert_eq!(
-            replica.reconcile(&mut object, false),
+            replica.reconcile(&mut object),
             (true, "a:Missing".into())
         );
     }

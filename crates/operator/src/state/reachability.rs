@@ -1,13 +1,18 @@
 //! Decides from the results of a store's polls whether it is reachable. Pure: the caller passes the time.
 
-use std::time::{Duration, Instant};
+use std::{
+    fmt::Display,
+    time::{Duration, Instant},
+};
 
 /// The recent poll results of one boundary.
 #[derive(Debug)]
 pub(crate) struct Reachability {
     /// The time of the last answer, or of the start of polling.
     answered_at: Instant,
-    state: Option<Result<(), String>>,
+    has_answered: bool,
+    /// The first error of the present outage.
+    outage: Option<String>,
     /// How long the store may fail to answer before that is reported.
     tolerance: Duration,
 }
@@ -16,32 +21,35 @@ impl Reachability {
     pub(crate) const fn new(tolerance: Duration, now: Instant) -> Self {
         Self {
             answered_at: now,
-            state: None,
+            has_answered: false,
+            outage: None,
             tolerance,
         }
     }
 
     /// Whether the store answers, or the first error of its outage. `None` until that is known.
     pub(crate) fn state(&self) -> Option<Result<(), String>> {
-        self.state.clone()
+        let answers = self.has_answered.then_some(Ok(()));
+        self.outage.clone().map(Err).or(answers)
     }
 
     /// Whether the store is known not to answer.
     pub(crate) const fn is_down(&self) -> bool {
-        matches!(self.state, Some(Err(_)))
+        self.outage.is_some()
     }
 
     /// Records the result of a poll, and returns whether the state has changed.
-    pub(crate) fn record(&mut self, result: Result<(), String>, now: Instant) -> bool {
-        if result.is_ok() {
-            self.answered_at = now;
-        } else if self.is_down() || now.duration_since(self.answered_at) < self.tolerance {
-            return false;
+    pub(crate) fn record(&mut self, result: Result<(), impl Display>, now: Instant) -> bool {
+        let before = self.state();
+        match result {
+            Ok(()) => (self.answered_at, self.has_answered, self.outage) = (now, true, None),
+            Err(error) if now.duration_since(self.answered_at) >= self.tolerance => {
+                self.outage.get_or_insert_with(|| error.to_string());
+            }
+            Err(_) => {}
         }
 
-        let has_changed = self.state.as_ref() != Some(&result);
-        self.state = Some(result);
-        has_changed
+        self.state() != before
     }
 }
 

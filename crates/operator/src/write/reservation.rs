@@ -448,7 +448,9 @@ async fn seal(client: &Client, namespace: &str, mut first: ConfigMap) -> Result<
         match create(&api, reserve::empty_config_map(&name)).await {
             Ok(()) => {}
             Err(kube::Error::Api(status)) if status.code == 409 => {}
-            Err(error) => return Err(api_request("create", namespace, &name).classify(&error)),
+            Err(error) => {
+                return Err(api_request("create and patch", namespace, &name).classify(&error));
+            }
         }
     }
 

@@ -98,7 +98,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
             "epoch {} waits, because the operator does not know which write boundaries to activate: {cause}",
             grant.epoch
         );
-        return EpochActive::inactive(reason::BOUNDARY_UNREADABLE, message)
+        return EpochActive::inactive(cause.reason(), message)
             .delayed(Delay::Failure, None);
     }
 

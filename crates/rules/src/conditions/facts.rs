@@ -13,7 +13,7 @@ use crate::{
     acceptance, boundary,
     evidence::{Evidence, LockState},
     lock,
-    lock::{OwnerUnique, RequiredBoundary},
+    lock::{OwnerUnique, RequiredBoundary, UnreadBoundaries},
 };
 
 /// The state of the current grant's activation at one boundary.
@@ -55,7 +55,7 @@ pub struct OwnerFacts<'a> {
     /// The activation state of each boundary that the grant or revocation waits for.
     pub activations: &'a [(String, ActivationState)],
     /// The error, if the boundaries that refer to the lock could not be listed.
-    pub boundaries_unread: Option<&'a str>,
+    pub boundaries_unread: Option<&'a UnreadBoundaries>,
     /// Whether the fence that stops minting is still being read.
     pub is_reading: bool,
     /// Whether that fence cannot be read because of a mistake in its store's set-up.
@@ -74,7 +74,7 @@ pub struct LockFacts<'a> {
     /// The boundaries that the lock's verdict depends on.
     pub boundaries: &'a [RequiredBoundary],
     /// The error, if the boundaries that refer to the lock could not be listed.
-    pub boundaries_unread: Option<&'a str>,
+    pub boundaries_unread: Option<&'a UnreadBoundaries>,
     /// The `EpochActive` condition, as computed by [`ownership`](super::ownership).
     pub epoch_active: &'a ConditionDraft,
     /// Whether the owner is a single run of a single process.

@@ -177,7 +177,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
         return ConditionDraft::new(
             on_lock::BOUNDARY_REGISTERED,
             Truth::Unknown,
-            reason::BOUNDARY_UNREADABLE,
+            cause.reason(),
             message,
         );
     }

@@ -280,7 +280,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         ),
         (
             "boundaries cannot be read",
-            |g| g.boundaries[0].found = BoundaryLookup::Unreadable("connection reset".into()),
+            |g| g.boundaries[0].found = BoundaryLookup::Unreadable(UnreadBoundaries::Failed("connection reset".into())),
             Unproven,
             reason::BOUNDARY_UNREADABLE,
         ),
@@ -437,7 +437,7 @@ fn any_verdict() -> impl Strategy<Value = BoundaryVerdict> {
 
 fn any_boundary() -> impl Strategy<Value = RequiredBoundary> {
     let found = prop_oneof![
-        1 => Just(None), 1 => Just(Some(BoundaryLookup::Missing)), 1 => Just(Some(BoundaryLookup::OtherLock("x".into()))), 1 => Just(Some(BoundaryLookup::Unreadable("x".into()))), 1 => Just(Some(BoundaryLookup::Malformed("x".into())))
+        1 => Just(None), 1 => Just(Some(BoundaryLookup::Missing)), 1 => Just(Some(BoundaryLookup::OtherLock("x".into()))), 1 => Just(Some(BoundaryLookup::Unreadable(UnreadBoundaries::Failed("x".into())))), 1 => Just(Some(BoundaryLookup::Malformed("x".into())))
     ];
     (
         any_verdict(),

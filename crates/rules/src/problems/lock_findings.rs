@@ -82,10 +82,4 @@ impl LockFindings {
             may_still_refuse: recorded::may_still_refuse(status),
         }
     }
-
-    /// The reasons that can be about unreadable boundaries.
-    pub fn reasons_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let problems = self.of_verdict.iter_mut().chain(&mut self.of_epoch);
-        problems.map(|problem| &mut problem.reason)
-    }
 }

@@ -19,7 +19,7 @@ use super::{
     epochs::plan_epochs,
     progress::{obsolete_activations, plan_activations},
     reads::{RequiredRead, required_read},
-    status::{describe, findings, next_status},
+    status::next_status,
 };
 use crate::decide::{
     activations::{fences_to_raise, next_restart_drain_end},
@@ -70,8 +70,8 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         &lock_state,
         context.has_lapsed,
     );
-    let (mut status, stalls_at) =
-        next_status(observed, &before, &epochs, &activations, &assessment, &now);
+    let (status, stalls_at) =
+        next_status(observed, context, &before, &epochs, &activations, &assessment, &now);
 
     let new_term = new_term(observed, &epochs.decision);
     let mut announcements = lock_events(&before, &status, &assessment.owner, new_term.as_ref());
@@ -87,10 +87,6 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         }
     }
 
-    let findings = findings(observed, &epochs, &activations, &assessment);
-    let needs = required_read(observed, &before, &status, &epochs.changes);
-    describe(&mut status, observed, context, &assessment, &findings);
-
     let drained_at = next_restart_drain_end(observed, status.grant.as_ref(), &status.recent_owners);
     LockDecision {
         announcements,
@@ -105,7 +101,7 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         .into_iter()
         .flatten()
         .min(),
-        needs,
+        needs: required_read(observed, &before, &status, &epochs.changes),
         reserve: epochs.reserve,
         grant: epochs.decision,
         obsolete_activations: obsolete_activations(observed, &before),

@@ -195,11 +195,9 @@ fn unreadable_fence(observed: &LockSnapshot) -> Option<(&str, UnreadFence)> {
         .iter()
         .filter(|b| blocks_grant(observed, b))
         .find_map(|b| {
-            let unread = match &b.state {
-                BoundaryEntryState::Unreadable(cause) | BoundaryEntryState::Malformed(cause) => {
-                    UnreadFence::Failed(cause.clone())
-                }
-                _ => observed.unreadable_fences.get(&b.name)?.clone(),
+            let unread = match b.state.read_error() {
+                Some(cause) => UnreadFence::Failed(cause),
+                None => observed.unreadable_fences.get(&b.name)?.clone(),
             };
             Some((b.name.as_str(), unread))
         })

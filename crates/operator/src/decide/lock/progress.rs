@@ -1,5 +1,6 @@
 //! The progress of a grant or a revocation at a lock's boundaries.
 
+use fencedlock_rules::lock::UnreadBoundaries;
 use fencedlock_core::api::{FencedLockStatus, LockClass};
 use fencedlock_rules::conditions::ActivationState;
 use fencedlock_store::fence;
@@ -16,7 +17,7 @@ pub(super) struct ActivationPlan<'a> {
     /// The activations that the grant waits for.
     pub(super) blocking: Vec<(String, ActivationState)>,
     /// The error, if boundaries that could block the grant could not be listed.
-    pub(super) list_error: Option<&'a str>,
+    pub(super) list_error: Option<&'a UnreadBoundaries>,
 }
 
 impl ActivationPlan<'_> {
@@ -61,8 +62,7 @@ pub(super) fn plan_activations<'a>(
             .cloned()
             .collect(),
         list_error: observed
-            .boundaries_unread
-            .as_deref()
+            .boundaries_unread.as_ref()
             .filter(|_| is_critical),
         all,
     }

@@ -4,14 +4,13 @@ use fencedlock_core::{
     api::{
         BoundaryStatus, DeletionPolicy, FencedLockStatus, GuardMode, LockClass, MAX_BOUNDARIES,
         Verdict,
-        conditions::{merge, reason},
+        conditions::merge,
     },
     epoch::{Epoch, grant, recorded::OwnerRecord},
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::{
     conditions::{self, ActivationState, LockFacts},
-    fenced,
     lock::{BoundaryLookup, RequiredBoundary},
     problems::{self, LOCK_BOUNDS, LockFindings},
 };
@@ -35,6 +34,7 @@ use crate::decide::{
 /// Builds the next status. Also returns the time at which `Stalled` becomes true.
 pub(super) fn next_status(
     observed: &LockSnapshot,
+    context: &LockContext,
     before: &FencedLockStatus,
     epochs: &EpochPlan,
     activations: &ActivationPlan<'_>,
@@ -53,75 +53,56 @@ pub(super) fn next_status(
         ..
     } = assessment;
 
-    let (conditions, stalls_at) =
-        next_conditions(observed, before, epochs, activations, assessment);
+    let facts = lock_facts(observed, epochs, activations, assessment);
+    let (conditions, stalls_at) = next_conditions(&facts, assessment, before, observed.now);
 
     let owner_epoch = decision.recorded().map(OwnerRecord::epoch);
+    let entries = boundary_statuses(observed, boundaries, &activations.all, owner_epoch, before);
+    let (fenced, fenced_as) = fencing.state().stored();
+    let valid_until = evaluation
+        .until
+        .filter(|_| evaluation.verdict >= Verdict::RiskAccepted);
+
     let mut status = FencedLockStatus {
         observed_generation: observed.lock.metadata.generation,
         verdict: Some(evaluation.verdict),
         reason: Some(evaluation.reason.to_owned()),
-        fenced: None,
+        fenced,
+        fenced_as,
         epoch: decision.epoch,
         grant: decision.grant.clone(),
         revoked: decision.revoked.clone(),
         owner: ownership.status.clone(),
         recent_owners: epochs.recent_owners.clone(),
-        terms: before.terms.clone(),
         boundary_summary: summary(spec.class, evaluation.summary),
-        boundaries: boundary_statuses(observed, boundaries, &activations.all, owner_epoch, before),
+        deletion_policy: deletion_policy(&entries, context),
+        boundaries: entries,
         proven_at: evaluation.proven_at.map(|at| Time(truncate_to_seconds(at))),
+        valid_until: valid_until.map(|at| Time(truncate_to_seconds(at))),
         conditions,
-        ..before.clone()
+        // These describe the fields above.
+        terms: Vec::new(),
+        holder_name: None,
+        problems: Vec::new(),
     };
-
-    if observed.is_list_refused {
-        let of_conditions = status.conditions.iter_mut().map(|found| &mut found.reason);
-        report_refused_list(of_conditions.chain(&mut status.reason));
-    }
-    if before.fenced.is_some() || status != *before {
-        // The field alone must not trigger a write, because an older CRD prunes it.
-        status.fenced = Some(fencing.fenced);
-    }
 
     let refused = |epoch| terms::refused(&observed.boundaries, epoch);
     // Terms per key are not recorded.
     let single_owner = external.as_ref().filter(|_| !spec.has_database_epochs());
     status.terms = terms::next(before, &status, single_owner, refused, now);
+    status.holder_name = problems::holder_name(&observed.lock, &status).map(str::to_owned);
+
+    let findings = LockFindings::new(&facts, fencing, &assessment.health);
+    let inherited = context.boundary_problems.clone();
+    let problems = problems::of_lock(&observed.lock, &status, &findings, inherited);
+    status.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
 
     (status, stalls_at)
 }
 
-/// Sets the fields that describe the rest of the status to its readers.
-pub(super) fn describe(
-    status: &mut FencedLockStatus,
-    observed: &LockSnapshot,
-    context: &LockContext,
-    assessment: &Assessment,
-    findings: &LockFindings,
-) {
-    let evaluation = &assessment.evaluation;
-    let until = evaluation
-        .until
-        .filter(|_| evaluation.verdict >= Verdict::RiskAccepted);
-    status.valid_until = until.map(|at| Time(truncate_to_seconds(at)));
-
-    let problems = problems::of_lock(
-        &observed.lock,
-        status,
-        findings,
-        context.boundary_problems.clone(),
-    );
-    status.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
-    status.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
-    status.fenced_as = fenced::fenced_as(status).map(str::to_owned);
-    status.deletion_policy = deletion_policy(status, context);
-}
-
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
-fn deletion_policy(status: &FencedLockStatus, context: &LockContext) -> Option<DeletionPolicy> {
-    let mut enforcing = status
-        .boundaries
+fn deletion_policy(entries: &[BoundaryStatus], context: &LockContext) -> Option<DeletionPolicy> {
+    let mut enforcing = entries
         .iter()
         .filter(|entry| entry.mode == Some(GuardMode::Enforce))
         .peekable();
@@ -134,42 +115,15 @@ fn deletion_policy(status: &FencedLockStatus, context: &LockContext) -> Option<D
 
 /// Builds the next conditions. Also returns the time at which `Stalled` becomes true.
 fn next_conditions(
-    observed: &LockSnapshot,
-    before: &FencedLockStatus,
-    epochs: &EpochPlan,
-    activations: &ActivationPlan<'_>,
+    facts: &LockFacts<'_>,
     assessment: &Assessment,
+    before: &FencedLockStatus,
+    now: Timestamp,
 ) -> (Vec<Condition>, Option<Timestamp>) {
-    let Assessment {
-        fencing, health, ..
-    } = assessment;
-    let facts = lock_facts(observed, epochs, activations, assessment);
-
-    let (mut conditions, stalls_at) =
-        conditions::lock(&facts, fencing, &before.conditions, observed.now);
-    conditions.extend(merge(
-        &before.conditions,
-        health.clone(),
-        facts.generation,
-        observed.now,
-    ));
+    let (mut conditions, stalls_at) = conditions::lock(facts, &assessment.fencing, &before.conditions, now);
+    conditions.extend(merge(&before.conditions, assessment.health.clone(), facts.generation, now));
 
     (conditions, stalls_at)
-}
-
-/// The findings that the lock's problems derive from.
-pub(super) fn findings(
-    observed: &LockSnapshot,
-    epochs: &EpochPlan,
-    activations: &ActivationPlan<'_>,
-    assessment: &Assessment,
-) -> LockFindings {
-    let facts = lock_facts(observed, epochs, activations, assessment);
-    let mut findings = LockFindings::new(&facts, &assessment.fencing, &assessment.health);
-    if observed.is_list_refused {
-        report_refused_list(findings.reasons_mut());
-    }
-    findings
 }
 
 /// The inputs to the lock's conditions and problems.
@@ -206,16 +160,6 @@ fn lock_facts<'a>(
             .and_then(|external| external.refused.as_deref()),
         not_carried_out: ineffective_revocation(observed, decision),
         generation: observed.lock.metadata.generation,
-    }
-}
-
-/// Changes the reason `BoundaryUnreadable` to `Forbidden`. The rules cannot, because their inputs are released types
-/// that do not say why the boundaries are unreadable.
-fn report_refused_list<'a>(reasons: impl Iterator<Item = &'a mut String>) {
-    for reported in reasons {
-        if reported == reason::BOUNDARY_UNREADABLE {
-            reason::FORBIDDEN.clone_into(reported);
-        }
     }
 }
 

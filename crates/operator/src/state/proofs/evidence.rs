@@ -25,7 +25,7 @@ use super::{
     publication::proof_to_publish,
     schedule::{DRAIN_POLL, REPAIR_DELAY},
 };
-use crate::decide::boundary::KnownFence;
+use crate::decide::boundary_snapshot::KnownFence;
 
 /// When this process set a fence or found it lost, and the result. It overrides proof attempts that began earlier.
 pub(super) type FenceChange = (Instant, KnownFence);

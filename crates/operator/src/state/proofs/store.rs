@@ -10,11 +10,10 @@ use std::{
 use fencedlock_core::{
     api::{self, Drill, WriteBoundary, WriteBoundaryStatus},
     epoch::EpochFloor,
-    util::text::truncate_to_seconds,
 };
 use fencedlock_rules::{counts_reset::CountsReset, evidence::BoundaryEvidence};
 use fencedlock_store::{Backends, Examination, Owner, Recovery, Urgency, proof, proof::OtherGuard};
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -28,10 +27,7 @@ use super::{
     publication::proof_to_publish,
 };
 use crate::{
-    decide::{
-        boundary::{KnownFence, UnreportedResults},
-        observing::unlisted_writers,
-    },
+    decide::boundary_snapshot::{KnownFence, UnreportedResults},
     objects::key::{ObjectKey, key_of},
     queue::Queue,
     state::{background::JobProgress, periodic::PeriodicJob, schedule::refresh_interval},
@@ -422,40 +418,12 @@ impl Proofs {
         reading.supersedes(recorded).then_some(reading.value)
     }
 
-    /// The recorded status, with the next values of fields such as `checkedAt`. None is a reason to write the status.
-    pub(crate) fn times(&self, boundary: &WriteBoundary) -> WriteBoundaryStatus {
-        let recorded = boundary.status.clone().unwrap_or_default();
-        let time = |own: Option<Timestamp>, recorded: &Option<Time>| {
-            own.map(|at| Time(truncate_to_seconds(at)))
-                .or_else(|| recorded.clone())
-        };
-
-        WriteBoundaryStatus {
-            mode: boundary.spec.guard_mode(),
-            checked_at: time(
-                self.current(boundary, |state| state.publication.checked_at),
-                &recorded.checked_at,
-            ),
-            last_claim_at: time(
-                self.last(boundary).and_then(|last| last.last_claim_at),
-                &recorded.last_claim_at,
-            ),
-            exempt_logins: self
-                .last(boundary)
-                .and_then(|last| last.exempt_logins.clone())
-                .map_or_else(|| recorded.exempt_logins.clone(), api::NameList::new),
-            unlisted_writers: self
-                .last(boundary)
-                .map_or_else(
-                    || recorded.unlisted_writers.clone(),
-                    |last| unlisted_writers(&last),
-                )
-                .filter(|_| boundary.spec.observes()),
-            ..recorded
-        }
+    /// The start of this process's last proof attempt that ended, with or without a report.
+    pub(crate) fn checked_at(&self, boundary: &WriteBoundary) -> Option<Timestamp> {
+        self.current(boundary, |state| state.publication.checked_at)
     }
 
-    /// Whether this process has ended a attempt to prove the boundary's current spec.
+    /// Whether this process has ended an attempt to prove the boundary's current spec.
     pub(crate) fn has_result(&self, boundary: &WriteBoundary) -> bool {
         self.current(boundary, |state| Some(state.evidence.has_result()))
             .unwrap_or(false)

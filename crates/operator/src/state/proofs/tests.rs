@@ -490,11 +490,11 @@ async fn only_an_examination_that_starts_after_a_withdrawal_restores_the_proof()
         ),
         (
             "account pass status-unproven",
-            "AllProbesPassed proof fence=7 read; later",
+            "AllProbesPassed proof fence=7 read; Routine",
         ),
         (
             "pass publish status-unproven",
-            "AllProbesPassed proof fence=7; later",
+            "AllProbesPassed proof fence=7; Routine",
         ),
     ])
     .await;
@@ -541,7 +541,7 @@ async fn the_latest_knowledge_of_the_fence_counts() {
         ),
         (
             "pass status-fence=8",
-            "AllProbesPassed proof fence=7; in 1s",
+            "AllProbesPassed proof fence=7; Routine",
         ),
         (
             "pass status-fence=8 pass",

@@ -15,11 +15,11 @@ use fencedlock_core::{
         term::LeaseView,
     },
 };
-use fencedlock_rules::{conditions::ActivationState, evidence, evidence::Evidence, owner::PodRead};
+use fencedlock_rules::{lock::UnreadBoundaries, conditions::ActivationState, evidence, evidence::Evidence, owner::PodRead};
 use serde_json::json;
 
 use super::*;
-use crate::decide::{BoundaryEntry, BoundaryEntryState, Freshness, UnreadFence};
+use crate::decide::{BoundaryEntry, BoundaryEntryState, Freshness, UnreadFence, changes};
 
 mod closing;
 mod keys;
@@ -74,7 +74,6 @@ fn observed(class: &str, boundary: BoundaryEntry) -> LockSnapshot {
         living: None,
         boundaries: vec![boundary],
         boundaries_unread: None,
-        is_list_refused: false,
         reservation: Ok(None),
         remembered: None,
         fences: vec![],
@@ -483,25 +482,20 @@ fn lock_is_not_enforced_while_its_owner_is_blocked() {
     );
 }
 
-/// Older CRDs prune `status.owner`. The rest of the status must still be the same on every reconcile.
 #[test]
-fn blocked_lock_status_is_stable_when_the_owner_field_is_pruned() {
+fn a_blocked_lock_needs_no_further_write() {
     let mut observed = observed("CorrectnessCritical", proven("db"));
     observed
         .unreadable_fences
         .insert("db".into(), UnreadFence::Failed("down".into()));
-    let mut statuses = Vec::new();
-    for second in [1, 2, 100] {
+    let first = decision_for(&observed);
+    assert_eq!(first.status.reason.as_deref(), Some(reason::NOT_ACTIVATED));
+
+    let mut observed = recorded(observed, &first);
+    for second in [1, 2, 20] {
         observed.now = at(second);
-        let mut decision = decision_for(&observed);
-        decision.status.owner = None;
-        observed = recorded(observed, &decision);
-        statuses.push(decision.status);
+        assert!(!changes::lock_needs_write(&observed.lock, &decision_for(&observed).status));
     }
-    assert_eq!(
-        (statuses[0].reason.as_deref(), &statuses[1], &statuses[2]),
-        (Some(reason::NOT_ACTIVATED), &statuses[0], &statuses[0])
-    );
 }
 
 #[test]
@@ -578,11 +572,29 @@ fn superseded_activation_is_repeated_only_if_the_fence_is_no_longer_ahead() {
     assert!(!is_repeated(&pending), "the fence is unknown");
 }
 
+#[test]
+fn every_part_of_the_status_tells_a_refused_list_from_a_failed_one() {
+    for (unread, expected) in [
+        (UnreadBoundaries::Refused("no".into()), reason::FORBIDDEN),
+        (UnreadBoundaries::Failed("down".into()), reason::BOUNDARY_UNREADABLE),
+    ] {
+        let mut observed = active();
+        observed.boundaries[0].state = BoundaryEntryState::Unreadable(unread.clone());
+        observed.boundaries_unread = Some(unread);
+
+        let status = decision_for(&observed).status;
+        let registered = find(&status.conditions, on::BOUNDARY_REGISTERED).unwrap();
+        assert_eq!(status.reason.as_deref(), Some(expected));
+        assert_eq!(registered.reason, expected);
+        assert!(status.problems.iter().any(|problem| problem.reason == expected));
+    }
+}
+
 /// An unreadable boundary may enforce, and a late grant is safer than a wrongly active one.
 #[test]
 fn unreadable_boundary_blocks_grants_and_minting() {
     let unreadable = [
-        BoundaryEntryState::Unreadable("forbidden".into()),
+        BoundaryEntryState::Unreadable(UnreadBoundaries::Refused("forbidden".into())),
         BoundaryEntryState::Malformed("spec.type is \"Teapot\"".into()),
     ];
     for state in unreadable {
@@ -645,8 +657,7 @@ fn unreadable_boundary_blocks_grants_and_minting() {
 fn grant_waits_while_boundaries_cannot_be_listed() {
     let mut observed = observed("CorrectnessCritical", guard("Observe"));
     observed.boundaries = vec![];
-    observed.boundaries_unread = Some("forbidden".into());
-    observed.is_list_refused = true;
+    observed.boundaries_unread = Some(UnreadBoundaries::Refused("forbidden".into()));
     let waits = decision_for(&observed);
     assert_eq!(state(&waits), Some((1, GrantState::Pending)));
     let condition = find(&waits.status.conditions, on::EPOCH_ACTIVE).unwrap();
@@ -793,14 +804,13 @@ fn stale_cache_does_not_remove_a_boundary_from_the_status() {
         assert_eq!(reads_for(old), [RequiredRead::FreshBoundaries]);
     }
     let unreadable = BoundaryEntry {
-        state: BoundaryEntryState::Unreadable("forbidden".into()),
+        state: BoundaryEntryState::Unreadable(UnreadBoundaries::Refused("forbidden".into())),
         ..version("b", 2)
     };
     assert_eq!(reads_for(vec![unreadable]), [], "its entry stays");
     let refused = LockSnapshot {
         boundaries: vec![],
-        boundaries_unread: Some("forbidden".into()),
-        is_list_refused: true,
+        boundaries_unread: Some(UnreadBoundaries::Refused("forbidden".into())),
         ..named.clone()
     };
     assert_eq!(

@@ -199,14 +199,3 @@ fn proof_of_the_other_kind_of_guard_does_not_count() {
         );
     }
 }
-
-#[test]
-fn field_that_an_older_crd_prunes_causes_no_write() {
-    let boundaries = [database("x", 7, Some(0))];
-    let mut stored = decide_for(&keyed(), 0, &boundaries, None, 0);
-    assert!(stored.status.fenced.take().is_some());
-    assert_eq!(
-        decide_for(&keyed(), 0, &boundaries, Some(&stored), 1).status,
-        stored.status
-    );
-}
