@@ -58,7 +58,10 @@ impl FencedState {
 
     /// The values of `status.fenced` and `status.fencedAs`.
     pub fn stored(self) -> (Option<Fenced>, Option<String>) {
-        (Some(self.proven), self.is_declared.then(|| DECLARED.to_owned()))
+        (
+            Some(self.proven),
+            self.is_declared.then(|| DECLARED.to_owned()),
+        )
     }
 }
 

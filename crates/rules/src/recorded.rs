@@ -1,14 +1,11 @@
 //! Re-evaluates a recorded status at a later time. While the operator is down, a status keeps a verdict whose
 //! proof has expired, or whose guard is gone.
-//!
-//! Some facts are stored only in the message of a condition or an Event. Only this module and
-//! [`recorded_findings`](crate::recorded_findings) may inspect those messages.
 
 use std::collections::BTreeMap;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, Problem, ProofSchedule, Verdict,
+        BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, ProofSchedule, Verdict,
         WriteBoundary, WriteBoundaryStatus,
         conditions::{Truth, boundary as on_boundary, find, lock as on_lock, reason},
     },
@@ -84,122 +81,12 @@ pub fn as_of(
             "{MAY_STILL_REFUSE}: a proof behind the recorded status has expired or cannot be read; check that the \
              operator runs"
         );
-        Withdrawal::undated(reason::PROOF_EXPIRED, &message).fenced(&mut status);
-    }
-
-    (status, expired)
-}
-
-/// Whether the proofs behind `status.fenced` are still valid. It also relies on boundaries whose limits are
-/// not accepted, and does not change when an acceptance expires.
-fn has_current_proofs(
-    status: &FencedLockStatus,
-    boundaries: &[WriteBoundary],
-    now: Timestamp,
-) -> bool {
-    status
-        .boundaries
-        .iter()
-        .filter(|entry| entry.type_.is_some())
-        .all(|entry| {
-            let Some(boundary) = boundaries
-                .iter()
-                .find(|boundary| boundary.name_any() == entry.name)
-            else {
-                return status
-                    .proven_at
-                    .as_ref()
-                    .is_some_and(|at| expiry_by_default(at.0, now).is_none());
-            };
-
-            // `Partly` may already account for the expired proof.
-            let is_recorded = status.fenced == Some(Fenced::Partly)
-                && boundary
-                    .status
-                    .as_ref()
-                    .is_some_and(|own| own.reason.as_deref() == Some(reason::PROOF_EXPIRED));
-            is_recorded
-                || expiry(boundary, now)
-                    .is_none_or(|(_, reason, _)| reason != reason::PROOF_EXPIRED)
-        })
-}
-
-/// The reason why a recorded status no longer holds. A withdrawal changes no epoch, grant or fence.
-#[derive(Clone, Copy, Debug)]
-pub struct Withdrawal<'a> {
-    pub reason: &'static str,
-    pub message: &'a str,
-    /// The time of the conditions' transition.
-    pub since: Timestamp,
-}
-
-impl<'a> Withdrawal<'a> {
-    /// A withdrawal whose cause began at an unknown time.
-    pub const fn undated(reason: &'static str, message: &'a str) -> Self {
-        Self {
-            reason,
-            message,
-            since: Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    /// Withdraws every claim that a lock is protected.
-    pub fn lock(self, status: &mut FencedLockStatus) {
-        self.verdict(status, Verdict::Unproven);
-        self.fenced(status);
-        status.proven_at = None;
-
-        for entry in &mut status.boundaries {
-            entry.verdict = entry.verdict.min(Some(BoundaryVerdict::Unproven));
-            entry.contract = None;
-        }
-
-        if let Some((_, all)) = status
-            .boundary_summary
-            .as_ref()
-            .and_then(|summary| summary.split_once('/'))
-        {
-            status.boundary_summary = Some(format!("0/{all}"));
-        }
-    }
-
-    /// Makes a boundary `Unproven`.
-    pub fn boundary(self, status: &mut WriteBoundaryStatus) {
-        status.verdict = Some(BoundaryVerdict::Unproven);
-        status.reason = Some(self.reason.to_owned());
-        status.contract = None;
-        self.condition(&mut status.conditions, on_boundary::PROVEN);
-    }
-
-    /// Sets a recorded condition to `False`.
-    pub fn condition(self, conditions: &mut [Condition], type_: &str) {
-        if let Some(condition) = conditions
-            .iter_mut()
-            .find(|condition| condition.type_ == type_)
-        {
-            Truth::False.as_str().clone_into(&mut condition.status);
-            self.reason.clone_into(&mut condition.reason);
-            self.message.clone_into(&mut condition.message);
-            condition.last_transition_time.0 = self.since;
-        }
-    }
-
-    /// Replaces a lock's verdict if it is a good one.
-    fn verdict(self, status: &mut FencedLockStatus, verdict: Verdict) {
-        if status.verdict >= Some(Verdict::RiskAccepted) {
-            status.verdict = Some(verdict);
-            status.reason = Some(self.reason.to_owned());
-            for type_ in [on_lock::COMPLIANT, on_lock::BOUNDARY_ENFORCED] {
-                self.condition(&mut status.conditions, type_);
-            }
-        }
-    }
-
-    fn fenced(self, status: &mut FencedLockStatus) {
-        if FencedState::of(status).is_some_and(|state| state != FencedState::NO) {
+        let was_fenced = FencedState::of(status).is_some_and(|state| state != FencedState::NO);
+        if was_fenced {
             (status.fenced, status.fenced_as) = FencedState::NO.stored();
             self.condition(&mut status.conditions, on_lock::FENCED);
         }
+        was_fenced
     }
 }
 
@@ -215,48 +102,15 @@ pub fn warnings(status: &FencedLockStatus) -> impl Iterator<Item = &Condition> {
     .filter(|condition| Truth::of(&condition.status) == Truth::False)
 }
 
-/// The message of a lock's condition whose explanation is that of the verdict.
-pub(crate) const SEE_COMPLIANT: &str = "see the Compliant condition";
-
-/// The explanation of one of a lock's conditions, which may be in another one.
+/// The explanation of one of a lock's conditions. One that fails for the same reason as the verdict may only refer to
+/// the condition `Compliant`, which explains both.
 pub fn explanation<'a>(status: &'a FencedLockStatus, condition: &'a Condition) -> &'a str {
-    let compliant =
-        find(&status.conditions, on_lock::COMPLIANT).filter(|_| condition.message == SEE_COMPLIANT);
+    let has_own_message = Truth::of(&condition.status) == Truth::True
+        || condition.type_ == on_lock::FENCED && status.may_still_refuse;
+    let compliant = find(&status.conditions, on_lock::COMPLIANT)
+        .filter(|compliant| !has_own_message && compliant.reason == condition.reason);
+
     &compliant.unwrap_or(condition).message
-}
-
-/// Whether the lock is not fenced only because a guard that enforces has no current proof.
-pub fn may_still_refuse(status: &FencedLockStatus) -> bool {
-    find(&status.conditions, on_lock::FENCED)
-        .is_some_and(|fenced| fenced.message.contains(MAY_STILL_REFUSE))
-}
-
-/// Adds the note on [`may_still_refuse`] to a problem. One that was read from a status may have it already.
-pub(crate) fn note_possible_refusal(problem: &mut Problem) {
-    if !problem.message.contains(MAY_STILL_REFUSE) {
-        problem.message =
-            fencedlock_core::util::text::with_sentence(&problem.message, MAY_STILL_REFUSE);
-    }
-}
-
-/// Whether the conditions report the same lapse of a Lease as `message`, which names the owner and its last renewal.
-pub(crate) fn reports_lapse(conditions: &[Condition], message: &str) -> bool {
-    find(conditions, on_lock::LEASE_RENEWED).is_some_and(|condition| {
-        Truth::of(&condition.status) == Truth::False && condition.message == message
-    })
-}
-
-/// Splits an Event's note into a leading change such as "Unproven → Enforced: ", which may be empty, and its first
-/// cause, without the count of the others.
-pub fn change_and_cause(mut note: &str) -> (&str, &str) {
-    while let Some((first, _)) = note
-        .strip_suffix(" more)")
-        .and_then(|rest| rest.rsplit_once(" (and "))
-    {
-        note = first;
-    }
-    let end = note.find(": ").filter(|&end| note[..end].contains(" → "));
-    note.split_at(end.map_or(0, |end| end + ": ".len()))
 }
 
 /// The verdict, reason and message that replace a boundary's outdated verdict.
@@ -314,22 +168,4 @@ fn expiry_by_default(proven_at: Timestamp, now: Timestamp) -> Option<Expiry> {
         );
         (BoundaryVerdict::Unproven, reason::PROOF_EXPIRED, message)
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_event_is_split_into_its_change_and_its_first_cause() {
-        for (note, expected) in [
-            (
-                "Enforced → Unproven: db: down (and 1 more) (and 2 more)",
-                ("Enforced → Unproven: ", "db: down"),
-            ),
-            ("db: a → b", ("", "db: a → b")),
-        ] {
-            assert_eq!(change_and_cause(note), expected);
-        }
-    }
 }

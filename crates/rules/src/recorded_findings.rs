@@ -1,8 +1,7 @@
-//! Recovers findings from a boundary's stored status. Some facts are stored only in its messages, which no other
-//! module may inspect.
+//! Recovers findings from a boundary's stored status.
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Contract, LimitName, Proof, WriteBoundaryStatus,
+    BoundaryVerdict, Contract, Limit, Proof, WriteBoundaryStatus,
     conditions::{boundary as on_boundary, find, reason},
 };
 
@@ -87,19 +86,14 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
 
 /// The recorded limits.
 pub fn limits(status: &WriteBoundaryStatus) -> Findings {
-    status
-        .limits
-        .iter()
-        .map(|recorded| limit(recorded.name, &recorded.detail))
-        .collect()
+    status.limits.iter().map(limit).collect()
 }
 
-/// A limit of which only the name and the detail are known.
-pub fn limit(name: LimitName, detail: &str) -> Finding {
-    if detail.contains("riskAcceptance") {
-        Finding::limit_with_remedy(name, detail)
+fn limit(recorded: &Limit) -> Finding {
+    if recorded.has_remedy {
+        Finding::limit_with_remedy(recorded.name, &recorded.detail)
     } else {
-        Finding::limit(name, detail)
+        Finding::limit(recorded.name, &recorded.detail)
     }
 }
 
@@ -110,14 +104,8 @@ pub fn with_recorded_details(
 ) -> Findings {
     let recorded = |name| status?.limits.iter().find(|limit| limit.name == name);
     let describe = |finding: &Finding| match finding.limit_name() {
-        Some(name) => limit(name, recorded(name).map_or("", |limit| &limit.detail)),
+        Some(name) => recorded(name).map_or_else(|| Finding::limit(name, ""), limit),
         None => finding.clone(),
     };
     findings.iter().map(describe).collect()
-}
-
-/// Whether the status names the orphaned guard of this boundary, which is given as `namespace/name`.
-pub fn names_orphan(status: &WriteBoundaryStatus, boundary: &str) -> bool {
-    let installed = find(&status.conditions, on_boundary::GUARD_INSTALLED);
-    installed.is_some_and(|condition| condition.message.contains(&format!("{boundary:?}")))
 }

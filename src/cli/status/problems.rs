@@ -10,8 +10,9 @@ use fencedlock_core::{
     },
     util::text::{age, printable, shell_quoted},
 };
-use fencedlock_rules::{fenced::FencedState, 
+use fencedlock_rules::{
     coverage::catch_all,
+    fenced::FencedState,
     fenced::admits_stale_writes,
     problems, readiness,
     readiness::{Readiness, ReadinessInput},
@@ -243,7 +244,7 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         (_, Some(Fenced::Yes | Fenced::Partly)) => {
             "The data is only partly protected: a guard refuses former owners, but gaps remain."
         }
-        _ if recorded::may_still_refuse(status) => {
+        _ if status.may_still_refuse => {
             "The data is NOT proven to be protected, although former owners may still be refused."
         }
         _ => "The data is NOT protected: nothing is known to refuse a former owner.",

@@ -58,7 +58,7 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
         text.push_str(&boundary_details(boundary, now));
     }
     text.push_str(&refused_writes(details, now));
-    text.push_str(&events(&details.events, &mut printed, now));
+    text.push_str(&events(&details.events, &printed, now));
 
     let notes = details.notes.iter().filter(|note| !note.is_outage);
     for explanation in notes.map(|note| &note.text).chain(&details.list_errors) {
@@ -138,20 +138,21 @@ fn enforce_line(boundary: &str, readiness: &Readiness) -> String {
 struct PrintedMessages(Vec<String>);
 
 impl PrintedMessages {
+    /// Abbreviates a message, and remembers it if it is new.
     fn deduplicate(&mut self, message: &str) -> String {
-        let text = printable(message);
-        if let Some(earlier) = self
-            .0
-            .iter()
-            .find(|earlier| text.contains(earlier.as_str()))
-        {
-            return text.replace(earlier, "(as above)");
-        }
-
-        if text.len() > 60 {
+        let text = self.abbreviate(message);
+        if text.len() > 60 && text == printable(message) {
             self.0.push(text.clone());
         }
         text
+    }
+
+    fn abbreviate(&self, message: &str) -> String {
+        let text = printable(message);
+        match self.0.iter().find(|earlier| text.contains(*earlier)) {
+            Some(earlier) => text.replace(earlier, "(as above)"),
+            None => text,
+        }
     }
 }
 
@@ -669,7 +670,8 @@ fn conditions(
 /// The maximum number of Events shown.
 const MAX_EVENTS: usize = 8;
 
-fn events(events: &[Event], printed: &mut PrintedMessages, now: Timestamp) -> String {
+/// No Event abbreviates another, because its own change of the verdict would be lost.
+fn events(events: &[Event], printed: &PrintedMessages, now: Timestamp) -> String {
     if events.is_empty() {
         return String::new();
     }
@@ -689,16 +691,8 @@ fn events(events: &[Event], printed: &mut PrintedMessages, now: Timestamp) -> St
             .event_time
             .as_ref()
             .map_or_else(|| "?".into(), |t| format!("{} ago", age(t.0, now)));
-        let (change, details) =
-            recorded::change_and_cause(event.note.as_deref().unwrap_or_default());
-        // The change is always printed, because "(as above)" could be read as a different change.
-        let change = printable(change);
-        let details = printed.deduplicate(details);
-        let _ = writeln!(
-            text,
-            "  {when:<9}{:<width$}  {change}{details}",
-            reason(event)
-        );
+        let note = printed.abbreviate(event.note.as_deref().unwrap_or_default());
+        let _ = writeln!(text, "  {when:<9}{:<width$}  {note}", reason(event));
     }
     text
 }
@@ -862,18 +856,19 @@ mod tests {
 
     #[test]
     fn a_repeated_event_still_names_its_change() {
-        let note = "Unproven → Enforced: every write boundary refuses former owners, and was tested a moment ago";
+        let cause = "every write boundary refuses former owners, and was tested a moment ago";
+        let mut printed = PrintedMessages::default();
+        printed.deduplicate(cause);
+
         let event = Event {
-            note: Some(note.to_owned()),
+            note: Some(format!("Unproven → Enforced: {cause}")),
             ..Event::default()
         };
-        let text = events(
-            &[event.clone(), event],
-            &mut PrintedMessages::default(),
-            Timestamp::UNIX_EPOCH,
-        );
-        assert!(
-            text.ends_with("Unproven → Enforced: (as above)\n"),
+        let text = events(&[event.clone(), event], &printed, Timestamp::UNIX_EPOCH);
+
+        assert_eq!(
+            text.matches("Unproven → Enforced: (as above)\n").count(),
+            2,
             "{text}"
         );
     }

@@ -217,7 +217,7 @@ fn worse_fencing(status: &FencedLockStatus, computed: &Fencing) -> Option<Fencin
         reason,
         message: recorded::explanation(status, condition).to_owned(),
         until: None,
-        may_still_refuse: recorded::may_still_refuse(status),
+        may_still_refuse: status.may_still_refuse,
     })
 }
 

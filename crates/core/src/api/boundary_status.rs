@@ -221,6 +221,10 @@ pub struct WriteBoundaryStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub problems: Vec<Problem>,
+    /// The first guards in the same store whose boundaries were deleted, each as `namespace/name`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 6), inner(length(max = 317)))]
+    pub orphaned_guards: Vec<String>,
 }
 
 /// The logins that are neither writers, nor in `sharedWith`, nor exempt administrators.
@@ -334,6 +338,7 @@ pub struct RefusedWrites {
 
 /// A risk that a proof cannot rule out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct Limit {
     /// The limit's name, as used in `riskAcceptance.covers`.
     pub name: LimitName,
@@ -342,6 +347,9 @@ pub struct Limit {
     pub detail: String,
     /// Whether an unexpired acceptance covers it.
     pub accepted: bool,
+    /// True if `detail` also says how to remove or accept the limit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_remedy: bool,
 }
 
 /// A complete proof.

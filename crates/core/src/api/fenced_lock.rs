@@ -378,6 +378,25 @@ pub struct FencedLockStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     pub fenced_as: Option<String>,
+    /// True if the lock is not fenced only because a guard that enforces has no current proof.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_still_refuse: bool,
+    /// The owner that has stopped renewing its Lease. Set only while the condition `LeaseRenewed` is false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lapse: Option<Lapse>,
+}
+
+/// An owner that has stopped renewing its Lease.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Lapse {
+    /// The owner's identity.
+    #[schemars(length(max = 512))]
+    pub holder: String,
+    /// The last renewal or the acquisition, by the owner's clock. Absent if the Lease has neither time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub renewed_at: Option<Time>,
 }
 
 impl FencedLockStatus {

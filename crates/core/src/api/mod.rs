@@ -42,7 +42,7 @@ pub use duration::{DurationError, ShortDuration};
 pub use external::{ExternalBoundary, IdempotencyKey, Ledger, ReceiverCheck};
 pub use fenced_lock::{
     BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock,
-    FencedLockSpec, FencedLockStatus, Identity, LeaseCoordinator, LockClass, OwnerGrant,
+    FencedLockSpec, FencedLockStatus, Identity, Lapse, LeaseCoordinator, LockClass, OwnerGrant,
     OwnerStatus, OwnerTerm, Replay, Rollout, TokenKind, Verdict,
 };
 pub use guard_mode::GuardMode;

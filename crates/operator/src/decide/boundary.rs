@@ -11,7 +11,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     acceptance,
-    conditions::health,
+    conditions::{health, orphans},
     evidence::{Evidence, LockState},
     refusals::lockout,
 };
@@ -238,6 +238,7 @@ fn limits(
         name,
         detail: shorten(&limit.message, api::conditions::MAX_MESSAGE),
         accepted: acceptance::is_accepted(&boundary.spec, name, *now),
+        has_remedy: limit.fix.is_some(),
     });
     limits.collect()
 }
@@ -266,6 +267,7 @@ fn next_status(
         keys: observed.keys,
         observed: observed.would_refuse.clone(),
         limits: limits(observed),
+orphaned_guards: orphaned_guards(observed, &before),
         coverage: observed.coverage.clone().or(before.coverage),
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),
@@ -291,6 +293,16 @@ fn next_status(
 
     next.problems = problems::of_boundary(observed, facts, evaluation, &next);
     next
+}
+
+/// The next `status.orphanedGuards`. Only an attempt at a proof sees the other guards.
+fn orphaned_guards(observed: &BoundarySnapshot<'_>, before: &WriteBoundaryStatus) -> Vec<String> {
+    match observed.evidence.seen().filter(|seen| seen.examined) {
+        Some(seen) => orphans::listed(&seen.findings)
+            .map(|(name, _)| name.to_owned())
+            .collect(),
+        None => before.orphaned_guards.clone(),
+    }
 }
 
 /// The next `status.fence`.

@@ -58,10 +58,9 @@ pub(crate) fn boundary(
     events.extend(expiry.map(|condition| warning("RiskAcceptanceExpiresSoon", &condition.message)));
     events.extend(ledger(old, new));
 
-    // Each orphan is reported once: when its name first appears in the condition.
-    let is_new = |name| {
-        recorded_findings::names_orphan(after, name)
-            && !before.is_some_and(|before| recorded_findings::names_orphan(before, name))
+    // Each orphan is reported once: when its name first appears in the status.
+    let is_new = |name: &str| {
+        before.is_none_or(|before| before.orphaned_guards.iter().all(|known| known != name))
     };
     let orphans = examined
         .into_iter()

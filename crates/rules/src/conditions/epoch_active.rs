@@ -98,8 +98,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
             "epoch {} waits, because the operator does not know which write boundaries to activate: {cause}",
             grant.epoch
         );
-        return EpochActive::inactive(cause.reason(), message)
-            .delayed(Delay::Failure, None);
+        return EpochActive::inactive(cause.reason(), message).delayed(Delay::Failure, None);
     }
 
     if let Some((name, reason, cause)) = held_back {

@@ -3,17 +3,18 @@
 
 use fencedlock_core::{
     api::{
-        WriteBoundary,
+        Lapse, WriteBoundary,
         conditions::{
             ConditionDraft, Truth, boundary as on_boundary, find, lock as on_lock, reason,
+            truncate_to_seconds,
         },
     },
     epoch::term::LeaseView,
     util::text::{and_more, shorten},
 };
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::{evidence::Evidence, recorded::reports_lapse};
+use crate::evidence::Evidence;
 
 /// What this process knows about a boundary's store. `None` means that it has no result yet.
 #[derive(Clone, Debug, Default)]
@@ -136,12 +137,23 @@ fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<ConditionDr
     ))
 }
 
+/// The value of `status.lapse` if the Lease's owner has stopped renewing it.
+pub fn lapse(lease: &LeaseView) -> Option<Lapse> {
+    let holder = lease.holder.as_ref().ok()?.as_ref()?;
+    let renewed_at = lease.renew_time.or(lease.acquire_time);
+
+    Some(Lapse {
+        holder: holder.as_str().to_owned(),
+        renewed_at: renewed_at.map(|at| Time(truncate_to_seconds(at))),
+    })
+}
+
 /// The `LeaseRenewed` condition, if the Lease has an owner. `has_lapsed` means that this process has seen no
 /// renewal for longer than the Lease lasts.
 pub fn lease_renewed(
     lease: &LeaseView,
     has_lapsed: bool,
-    before: &[Condition],
+    recorded: Option<&Lapse>,
 ) -> Option<ConditionDraft> {
     let holder = lease.holder.as_ref().ok()?.as_ref()?;
 
@@ -157,7 +169,7 @@ pub fn lease_renewed(
     );
 
     // A process that has only just started keeps the recorded finding.
-    Some(if has_lapsed || reports_lapse(before, &stopped) {
+    Some(if has_lapsed || recorded == lapse(lease).as_ref() {
         ConditionDraft::new(
             on_lock::LEASE_RENEWED,
             false,

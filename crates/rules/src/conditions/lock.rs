@@ -14,7 +14,7 @@ use k8s_openapi::{
 };
 
 use super::facts::LockFacts;
-use crate::{boundary, fenced::Fencing, lock, lock::BoundaryLookup, recorded::SEE_COMPLIANT};
+use crate::{boundary, fenced::Fencing, lock, lock::BoundaryLookup};
 
 /// Time that a bad verdict must persist before `rollout: Block` reports the rollout as failed.
 pub const STALL_AFTER: SignedDuration = SignedDuration::from_secs(60);
@@ -57,6 +57,9 @@ pub fn lock(
         until,
     )
 }
+
+/// The message of a condition whose explanation is that of the verdict.
+const SEE_COMPLIANT: &str = "see the Compliant condition";
 
 /// Replaces a message that only repeats the verdict's, which the condition `Compliant` has.
 fn without_repetition(condition: ConditionDraft, verdict: &lock::LockEvaluation) -> ConditionDraft {

@@ -4,10 +4,10 @@ use fencedlock_core::{api::BoundaryType, util::text::and_more};
 
 use crate::finding::{Finding, FindingSubject, Findings, Reason};
 
-/// The maximum number of orphans named in one condition. The others appear as these are removed.
+/// The maximum number of orphans in one status. The others appear as these are removed.
 const MAX_LISTED: usize = 6;
 
-/// The orphans that the condition names, each with the `namespace/name` of its boundary.
+/// The orphans that the status names, each with the `namespace/name` of its boundary.
 pub fn listed(findings: &Findings) -> impl Iterator<Item = (&str, &Finding)> {
     findings
         .all(&Reason::OrphanedGuard)
@@ -18,8 +18,7 @@ pub fn listed(findings: &Findings) -> impl Iterator<Item = (&str, &Finding)> {
         })
 }
 
-/// The text that lists the orphans. It must fit without truncation, because a name in the condition records that the
-/// orphan's Event was published.
+/// The text that lists the orphans.
 pub fn note(findings: &Findings, type_: BoundaryType) -> Option<String> {
     let names: Vec<_> = listed(findings)
         .map(|(boundary, _)| format!("{boundary:?}"))

@@ -280,7 +280,10 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         ),
         (
             "boundaries cannot be read",
-            |g| g.boundaries[0].found = BoundaryLookup::Unreadable(UnreadBoundaries::Failed("connection reset".into())),
+            |g| {
+                g.boundaries[0].found =
+                    BoundaryLookup::Unreadable(UnreadBoundaries::Failed("connection reset".into()))
+            },
             Unproven,
             reason::BOUNDARY_UNREADABLE,
         ),

@@ -5,7 +5,7 @@ use fencedlock_core::{
         BoundaryVerdict, FencedLock, FencedLockStatus, Fix, Identity, OwnerGrant, Problem, Verdict,
         conditions::reason,
     },
-    util::text::is_dns_subdomain,
+    util::text::{is_dns_subdomain, with_sentence},
 };
 use serde_json::json;
 
@@ -14,7 +14,7 @@ use super::{
     list::{self, Priority, urgency},
     lock_findings::LockFindings,
 };
-use crate::{recorded, typos};
+use crate::{fenced::MAY_STILL_REFUSE, typos};
 
 /// A shorter suffix, as in `worker_1`, is part of the owner's name.
 const MIN_RANDOM_SUFFIX: usize = 8;
@@ -72,10 +72,21 @@ pub fn of_lock(
     });
 
     if let Some(first) = problems.first_mut().filter(|_| findings.may_still_refuse) {
-        recorded::note_possible_refusal(first);
+        note_possible_refusal(lock, first);
     }
 
     problems
+}
+
+/// Adds to a problem that former owners may still be refused, unless it was read from a status that says so there.
+fn note_possible_refusal(lock: &FencedLock, problem: &mut Problem) {
+    let recorded = lock
+        .status
+        .as_ref()
+        .filter(|status| status.may_still_refuse);
+    if recorded.and_then(|status| status.problems.first()) != Some(problem) {
+        problem.message = with_sentence(&problem.message, MAY_STILL_REFUSE);
+    }
 }
 
 /// Adds a rollback and the faults of the stores and the Lease, unless `problems` describes them already.

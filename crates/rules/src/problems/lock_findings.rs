@@ -79,7 +79,7 @@ impl LockFindings {
             outage: fault(on_lock::REACHABLE),
             lapse: fault(on_lock::LEASE_RENEWED),
             termination: fault(on_lock::CAN_TERMINATE_OWNER),
-            may_still_refuse: recorded::may_still_refuse(status),
+            may_still_refuse: status.may_still_refuse,
         }
     }
 }

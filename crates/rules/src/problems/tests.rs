@@ -330,7 +330,7 @@ fn a_bad_verdict_always_has_a_problem() {
 
 #[test]
 fn a_lock_names_the_cause_before_its_consequences() {
-    let status = json!({"verdict": "Unproven", "reason": "NotActivated",
+    let status = json!({"verdict": "Unproven", "reason": "NotActivated", "mayStillRefuse": true,
         "owner": {"grant": "Blocked", "since": "2026-12-01T11:00:00Z", "waitsFor": "db"},
         "boundaries": [{"name": "db", "type": "Postgres"}, {"name": "other", "type": "Postgres"}],
         "conditions": [condition("EpochActive", "FenceUnreadable", "the whole cause"),

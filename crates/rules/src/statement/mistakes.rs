@@ -5,8 +5,9 @@
 use fencedlock_core::api::{ConditionalUpdate, PostgresTable, WritesPerEpoch};
 
 use super::{
+    error::{SELECT_THEN_UPDATE, StatementError},
     expressions::Comparison,
-    parse::{SELECT_THEN_UPDATE, StatementError, analyse, parse_sql, takes_advisory_lock},
+    parse::{analyse, parse_sql, takes_advisory_lock},
 };
 
 /// A mistake that is detectable from a statement's text.
@@ -37,7 +38,7 @@ pub fn mistake(
     let report = |mistake, reason: String| Some((mistake, reason));
     let statements = match parse_sql(&declared.statement) {
         Ok(statements) => statements,
-        Err(reason) => return report(Mistake::NotProvable, reason),
+        Err(reason) => return report(Mistake::NotProvable, reason.to_string()),
     };
 
     if takes_advisory_lock(&statements) {

@@ -17,6 +17,7 @@ use sqlparser::{
 };
 
 use super::{
+    error::{MAX_DEPTH, StatementError},
     expressions::{
         Comparison, conjuncts, is_parameter, preserves_epochs, strip_casts, strip_lossless_casts,
     },
@@ -51,34 +52,6 @@ pub struct Statement {
     pub unprovable: Option<String>,
 }
 
-/// The reason for not running a statement. Displays as a message to append to the field's name.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StatementError {
-    /// A SELECT checks the fence and a separate statement writes.
-    SelectThenUpdate,
-    /// Any other reason, with its message.
-    Other(String),
-}
-
-/// The explanation of [`StatementError::SelectThenUpdate`].
-pub(super) const SELECT_THEN_UPDATE: &str = "a SELECT checks the fence and another statement writes, so the lock can \
-    change owner between the two: declare a single write statement that includes the epoch comparison";
-
-impl fmt::Display for StatementError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::SelectThenUpdate => write!(f, "SelectThenUpdate: {SELECT_THEN_UPDATE}"),
-            Self::Other(reason) => f.write_str(reason),
-        }
-    }
-}
-
-impl From<String> for StatementError {
-    fn from(reason: String) -> Self {
-        Self::Other(reason)
-    }
-}
-
 /// Parses and analyses a declared conditional update.
 ///
 /// # Errors
@@ -102,15 +75,11 @@ pub(crate) fn analyse(
         return Err(if matches!(statements[0], Sql::Query(_)) {
             StatementError::SelectThenUpdate
         } else {
-            "contains several statements: declare a single write statement that includes the epoch comparison"
-                .to_owned()
-                .into()
+            StatementError::SeveralStatements
         });
     }
 
-    let sql = statements
-        .pop()
-        .ok_or_else(|| StatementError::Other("is empty".to_owned()))?;
+    let sql = statements.pop().ok_or(StatementError::Empty)?;
 
     check_form(&sql)?;
     let (functions, names) = check_expressions(&sql, declared)?;
@@ -124,7 +93,7 @@ pub(crate) fn analyse(
     let mut statement = match &sql {
         Sql::Update(update) => analyser.update(update),
         Sql::Insert(insert) => analyser.insert(insert),
-        _ => Err("is neither UPDATE nor INSERT … ON CONFLICT".into()),
+        _ => Err(StatementError::NotAWrite),
     }?;
 
     statement.functions = functions;
@@ -142,34 +111,21 @@ pub(crate) fn analyse(
 }
 
 /// Refuses statement types that can never be proven. Runs before the more detailed checks.
-fn check_form(sql: &Sql) -> Result<(), String> {
+fn check_form(sql: &Sql) -> Result<(), StatementError> {
     match sql {
         Sql::Update(_) | Sql::Insert(_) => Ok(()),
-        Sql::Delete(_) => {
-            Err("is a DELETE, which cannot be proven, because a deleted row has no fence: mark the row as \
-             deleted with an UPDATE, or omit spec.postgres.conditionalUpdate and use the managed guard, \
-             which refuses deletions too"
-                .into())
-        }
-        Sql::Query(_) => {
-            Err("is neither UPDATE nor INSERT … ON CONFLICT: WITH and SELECT cannot be shown to affect only \
-             one row, and are not run"
-                .into())
-        }
-        _ => Err("is neither UPDATE nor INSERT … ON CONFLICT".into()),
+        Sql::Delete(_) => Err(StatementError::Delete),
+        Sql::Query(_) => Err(StatementError::Query),
+        _ => Err(StatementError::NotAWrite),
     }
 }
-
-/// Maximum number of keywords and operators in a statement. Each can add a level to the syntax tree, which is
-/// traversed recursively. The limit is enough for a statement that writes a hundred columns.
-const MAX_DEPTH: usize = 1000;
 
 /// Parses SQL text into statements.
 ///
 /// # Errors
 /// Fails if the text is not valid PostgreSQL or exceeds `MAX_DEPTH`.
-pub(crate) fn parse_sql(statement: &str) -> Result<Vec<Sql>, String> {
-    let failed = |error: &dyn fmt::Display| format!("does not parse as PostgreSQL: {error}");
+pub(crate) fn parse_sql(statement: &str) -> Result<Vec<Sql>, StatementError> {
+    let failed = |error: &dyn fmt::Display| StatementError::Syntax(error.to_string());
     let dialect = PostgreSqlDialect {};
     let tokens = Tokenizer::new(&dialect, statement)
         .tokenize_with_location()
@@ -177,9 +133,7 @@ pub(crate) fn parse_sql(statement: &str) -> Result<Vec<Sql>, String> {
 
     let count = tokens.iter().filter(|token| may_add_depth(token)).count();
     if count > MAX_DEPTH {
-        return Err(format!(
-            "has {count} keywords and operators, but the maximum is {MAX_DEPTH}: declare a shorter statement"
-        ));
+        return Err(StatementError::TooDeep { count });
     }
 
     Parser::new(&dialect)
@@ -257,17 +211,14 @@ fn table_index(name: &ObjectName, tables: &[PostgresTable]) -> Option<usize> {
 }
 
 /// Refuses a statement that uses a table other than the declared ones.
-fn check_relations(sql: &Sql, tables: &[PostgresTable]) -> Result<(), String> {
+fn check_relations(sql: &Sql, tables: &[PostgresTable]) -> Result<(), StatementError> {
     let unknown = visit_relations(sql, |name| match table_index(name, tables) {
         Some(_) => ControlFlow::Continue(()),
         None => ControlFlow::Break(name.to_string()),
     });
 
     match unknown {
-        ControlFlow::Break(name) => Err(format!(
-            "uses {name}, which does not match exactly one of spec.postgres.tables, so it is not run: list \
-             the table there, or qualify it with its schema"
-        )),
+        ControlFlow::Break(name) => Err(StatementError::UnknownTable { name }),
         ControlFlow::Continue(()) => Ok(()),
     }
 }
@@ -277,7 +228,7 @@ fn check_relations(sql: &Sql, tables: &[PostgresTable]) -> Result<(), String> {
 fn check_expressions(
     sql: &Sql,
     declared: &ConditionalUpdate,
-) -> Result<(BTreeSet<String>, BTreeSet<String>), String> {
+) -> Result<(BTreeSet<String>, BTreeSet<String>), StatementError> {
     let parameters = &declared.parameters;
     let known: BTreeSet<u8> = [
         Some(parameters.key),
@@ -299,9 +250,7 @@ fn check_expressions(
         .iter()
         .find(|number| !names.parameters.contains(*number))
     {
-        Some(number) => Err(format!(
-            "does not use parameter ${number}, which spec.postgres.conditionalUpdate.parameters declares"
-        )),
+        Some(number) => Err(StatementError::UnusedParameter { number: *number }),
         None => Ok((names.functions, names.columns)),
     }
 }
@@ -317,7 +266,7 @@ struct UsedNames {
 impl UsedNames {
     /// Records the name in one expression, or breaks with the reason why the statement must not be run. `known` are
     /// the numbers of the declared parameters.
-    fn record(&mut self, expression: &Expr, known: &BTreeSet<u8>) -> ControlFlow<String> {
+    fn record(&mut self, expression: &Expr, known: &BTreeSet<u8>) -> ControlFlow<StatementError> {
         match expression {
             Expr::Value(value) => {
                 if let Value::Placeholder(text) = &value.value {
@@ -328,10 +277,9 @@ impl UsedNames {
                     {
                         Some(number) => drop(self.parameters.insert(number)),
                         None => {
-                            return ControlFlow::Break(format!(
-                                "has parameter {text}, which spec.postgres.conditionalUpdate.parameters \
-                                 does not declare"
-                            ));
+                            return ControlFlow::Break(StatementError::UndeclaredParameter {
+                                text: text.clone(),
+                            });
                         }
                     }
                 }
@@ -342,27 +290,23 @@ impl UsedNames {
                     self.functions.insert(name.clone());
                 }
                 _ => {
-                    return ControlFlow::Break(format!(
-                        "calls {}, which is not a built-in function and may have side effects, so it is \
-                         not run",
-                        function.name
-                    ));
+                    return ControlFlow::Break(StatementError::CustomFunction {
+                        name: function.name.to_string(),
+                    });
                 }
             },
             Expr::Identifier(name) => drop(self.columns.insert(case_folded(name))),
             Expr::CompoundIdentifier(path) => self.columns.extend(path.last().map(case_folded)),
             Expr::CompoundFieldAccess { .. } => {
-                return ControlFlow::Break(format!(
-                    "uses {expression}, which may call a function, so it is not run"
-                ));
+                return ControlFlow::Break(StatementError::FieldAccess {
+                    expression: expression.to_string(),
+                });
             }
             Expr::BinaryOp {
                 op: op @ (BinaryOperator::PGCustomBinaryOperator(_) | BinaryOperator::Custom(_)),
                 ..
             } => {
-                return ControlFlow::Break(format!(
-                    "uses operator {op}, which may have side effects, so it is not run"
-                ));
+                return ControlFlow::Break(StatementError::CustomOperator { op: op.to_string() });
             }
             _ => {}
         }
@@ -372,30 +316,30 @@ impl UsedNames {
 }
 
 /// The values of the only row that an `INSERT` inserts.
-fn inserted_row(insert: &Insert) -> Result<&[Expr], String> {
+fn inserted_row(insert: &Insert) -> Result<&[Expr], StatementError> {
     let rows = match insert.source.as_ref().map(|query| query.body.as_ref()) {
         Some(SetExpr::Values(values)) => &values.rows,
         _ => {
-            return Err("inserts something other than one row of VALUES, so it is not run".into());
+            return Err(StatementError::InsertsNoValues);
         }
     };
     let [row] = rows.as_slice() else {
-        return Err("inserts several rows, so it is not run".into());
+        return Err(StatementError::InsertsSeveralRows);
     };
 
     Ok(&row.content)
 }
 
 /// Each assigned column with its value.
-fn written_columns(assignments: &[Assignment]) -> Result<Vec<(String, &Expr)>, String> {
+fn written_columns(assignments: &[Assignment]) -> Result<Vec<(String, &Expr)>, StatementError> {
     let mut written = Vec::new();
     for assignment in assignments {
         let AssignmentTarget::ColumnName(name) = &assignment.target else {
-            return Err("assigns to several columns at once: write them one by one".into());
+            return Err(StatementError::AssignsSeveralColumns);
         };
         let column = parts(name)
             .and_then(|mut parts| parts.pop())
-            .ok_or("assigns to no column")?;
+            .ok_or(StatementError::AssignsNoColumn)?;
         written.push((column, &assignment.value));
     }
 
@@ -433,18 +377,15 @@ pub(crate) struct Analyser<'a> {
 
 impl Analyser<'_> {
     /// Analyses an `UPDATE`, which must select one row by its key.
-    fn update(&self, update: &Update) -> Result<Statement, String> {
+    fn update(&self, update: &Update) -> Result<Statement, StatementError> {
         let TableFactor::Table { name, alias, .. } = &update.table.relation else {
-            return Err("does not update a table by its name".into());
+            return Err(StatementError::UpdatesUnnamedTable);
         };
         if !update.table.joins.is_empty() || update.from.is_some() {
-            return Err(
-                "joins the table that it updates with others (FROM) and may affect any row, so it is not run"
-                    .into(),
-            );
+            return Err(StatementError::Joins);
         }
 
-        let table = table_index(name, self.tables).ok_or("updates no declared table")?;
+        let table = table_index(name, self.tables).ok_or(StatementError::UpdatesUndeclaredTable)?;
         // An alias hides the table's name.
         let table_name = alias.as_ref().map_or_else(
             || self.tables[table].name.clone(),
@@ -456,12 +397,8 @@ impl Analyser<'_> {
             .into_iter()
             .flat_map(conjuncts)
             .find_map(|conjunct| self.key_column(conjunct, &table_name));
-        let key = key_column.ok_or_else(|| {
-            format!(
-                "may affect more than one row, so it is not run: write WHERE key = ${} AND …, with no OR \
-                 around it",
-                self.declared.parameters.key
-            )
+        let key = key_column.ok_or(StatementError::MayAffectSeveralRows {
+            key_parameter: self.declared.parameters.key,
         })?;
 
         self.analyse_assignments(
@@ -475,22 +412,18 @@ impl Analyser<'_> {
     }
 
     /// Analyses an upsert, which must insert one row and update only the row with the same key.
-    fn insert(&self, insert: &Insert) -> Result<Statement, String> {
+    fn insert(&self, insert: &Insert) -> Result<Statement, StatementError> {
         let TableObject::TableName(name) = &insert.table else {
-            return Err("does not insert into a table by its name".into());
+            return Err(StatementError::InsertsIntoUnnamedTable);
         };
-        let table = table_index(name, self.tables).ok_or("inserts into no declared table")?;
+        let table =
+            table_index(name, self.tables).ok_or(StatementError::InsertsIntoUndeclaredTable)?;
 
         let Some(OnInsert::OnConflict(conflict)) = &insert.on else {
-            return Err(
-                "is an INSERT without ON CONFLICT … DO UPDATE … WHERE, so it does not compare the epoch"
-                    .into(),
-            );
+            return Err(StatementError::NoConflictClause);
         };
         let OnConflictAction::DoUpdate(update) = &conflict.action else {
-            return Err(
-                "does nothing on conflict: the epoch of a new owner is never stored".into(),
-            );
+            return Err(StatementError::IgnoresConflict);
         };
 
         let row = inserted_row(insert)?;
@@ -505,16 +438,13 @@ impl Analyser<'_> {
             .zip(row)
             .find(|(_, value)| is_parameter(value, self.declared.parameters.key))
             .map(|(column, _)| column.clone());
-        let key = key.ok_or("does not insert the key's parameter")?;
+        let key = key.ok_or(StatementError::KeyNotInserted)?;
 
         match &conflict.conflict_target {
             Some(ConflictTarget::Columns { columns, .. })
                 if columns.len() == 1 && case_folded(&columns[0]) == key => {}
             _ => {
-                return Err(format!(
-                    "may update a row with another key on a conflict, so it is not run: write ON CONFLICT \
-                     ({key})"
-                ));
+                return Err(StatementError::OtherConflictTarget { key });
             }
         }
 
@@ -590,10 +520,12 @@ impl Analyser<'_> {
         assignments: &[Assignment],
         selection: Option<&Expr>,
         table_name: &str,
-    ) -> Result<Statement, String> {
+    ) -> Result<Statement, StatementError> {
         let written = written_columns(assignments)?;
         if written.iter().any(|(column, _)| *column == key) {
-            return Err(format!("changes its own key {key}, so it is not run"));
+            return Err(StatementError::ChangesKey {
+                key: key.to_owned(),
+            });
         }
 
         let fence = &self.declared.fence_column;
@@ -605,9 +537,9 @@ impl Analyser<'_> {
                     .iter()
                     .find(|(column, value)| inserts && column != fence && is_excluded_column(value))
             });
-        let payload = payload.map(|(column, _)| column.clone()).ok_or(
-            "sets no column to the unmodified payload parameter, so its write cannot be read back",
-        )?;
+        let payload = payload
+            .map(|(column, _)| column.clone())
+            .ok_or(StatementError::PayloadNotStored)?;
 
         let unprovable = self.unprovable(selection, &written, table_name, self.writes);
         let is_epoch =

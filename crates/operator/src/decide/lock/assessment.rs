@@ -124,13 +124,12 @@ fn health_conditions(
         .boundaries
         .iter()
         .filter_map(BoundaryEntry::present)
-        .map(|(name, boundary, evidence)| (name, boundary, evidence))
         .collect();
 
     let mut health = health::of_lock(&present);
     health.extend(
         lease(observed)
-            .and_then(|lease| health::lease_renewed(lease, has_lapsed, &before.conditions)),
+            .and_then(|lease| health::lease_renewed(lease, has_lapsed, before.lapse.as_ref())),
     );
     health
 }

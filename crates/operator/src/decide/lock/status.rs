@@ -4,13 +4,13 @@ use fencedlock_core::{
     api::{
         BoundaryStatus, DeletionPolicy, FencedLockStatus, GuardMode, LockClass, MAX_BOUNDARIES,
         Verdict,
-        conditions::merge,
+        conditions::{is_false, lock as on_lock, merge},
     },
     epoch::{Epoch, grant, recorded::OwnerRecord},
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::{
-    conditions::{self, ActivationState, LockFacts},
+    conditions::{self, ActivationState, LockFacts, health},
     lock::{BoundaryLookup, RequiredBoundary},
     problems::{self, LOCK_BOUNDS, LockFindings},
 };
@@ -26,7 +26,7 @@ use super::{
 };
 use crate::decide::{
     enrolment,
-    observed::{BoundaryEntry, BoundaryEntryState, LockContext, LockSnapshot},
+    observed::{BoundaryEntry, BoundaryEntryState, LockContext, LockSnapshot, lease},
     problems::dated,
     terms,
 };
@@ -79,6 +79,10 @@ pub(super) fn next_status(
         boundaries: entries,
         proven_at: evaluation.proven_at.map(|at| Time(truncate_to_seconds(at))),
         valid_until: valid_until.map(|at| Time(truncate_to_seconds(at))),
+        may_still_refuse: fencing.may_still_refuse,
+        lapse: lease(observed)
+            .filter(|_| is_false(&conditions, on_lock::LEASE_RENEWED))
+            .and_then(health::lapse),
         conditions,
         // These describe the fields above.
         terms: Vec::new(),
