@@ -206,7 +206,7 @@ fn activation_at(
     match &entry.state {
         BoundaryEntryState::Missing | BoundaryEntryState::OtherLock(_) => None,
         BoundaryEntryState::Unreadable(_) | BoundaryEntryState::Malformed(_) => {
- let cause = entry.state.read_error()?;
+            let cause = entry.state.read_error()?;
             blocks_grant(observed, entry)
                 .then(|| ActivationState::Failed(format!("the operator cannot read it: {cause}")))
         }

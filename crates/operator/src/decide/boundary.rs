@@ -5,7 +5,10 @@
 use std::time::Duration;
 
 use fencedlock_core::{
-    api::{self, Fence, FencedLock, ReplicationStatus, RiskAcceptance, WriteBoundary, WriteBoundaryStatus},
+    api::{
+        self, Fence, FencedLock, ReplicationStatus, RiskAcceptance, WriteBoundary,
+        WriteBoundaryStatus,
+    },
     epoch::Epoch,
     util::text::{shorten, truncate_to_seconds},
 };
@@ -105,17 +108,23 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>, problems: &ProblemFacts) -
         is_guard_proven: guard_proven_until.is_some(),
         announcements: events::boundary(boundary.status.as_ref(), &status, &event_input),
         needs_reactivation: unreported.fence.as_ref().is_some_and(needs_reactivation),
-        until: [evaluation.until, guard_proven_until, acceptance_changes_at, next_expiry(observed, &status)]
-            .into_iter()
-            .flatten()
-            .min(),
+        until: [
+            evaluation.until,
+            guard_proven_until,
+            acceptance_changes_at,
+            next_expiry(observed, &status),
+        ]
+        .into_iter()
+        .flatten()
+        .min(),
         status,
     }
 }
 
 /// The first time at which a lock-out ends, or a standby is forgotten.
 fn next_expiry(observed: &BoundarySnapshot<'_>, status: &WriteBoundaryStatus) -> Option<Timestamp> {
-    let lockout_ends = lockout(observed.boundary, &status.refusals, observed.now).map(|(_, until)| until);
+    let lockout_ends =
+        lockout(observed.boundary, &status.refusals, observed.now).map(|(_, until)| until);
     let standby_expires = status
         .replication
         .as_ref()
@@ -267,11 +276,14 @@ fn next_status(
         keys: observed.keys,
         observed: observed.would_refuse.clone(),
         limits: limits(observed),
-orphaned_guards: orphaned_guards(observed, &before),
+        orphaned_guards: orphaned_guards(observed, &before),
         coverage: observed.coverage.clone().or(before.coverage),
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),
-        replication: observed.replication.clone().filter(|known| *known != ReplicationStatus::default()),
+        replication: observed
+            .replication
+            .clone()
+            .filter(|known| *known != ReplicationStatus::default()),
 
         guard_counter: refusals.counter,
         unclaimed_counter: refusals.unclaimed_counter,
@@ -279,7 +291,10 @@ orphaned_guards: orphaned_guards(observed, &before),
         refusals: refusals.groups,
 
         checked_at: observed.checked_at.map(time).or(before.checked_at),
-        last_claim_at: last.and_then(|last| last.last_claim_at).map(time).or(before.last_claim_at),
+        last_claim_at: last
+            .and_then(|last| last.last_claim_at)
+            .map(time)
+            .or(before.last_claim_at),
         exempt_logins: last
             .and_then(|last| last.exempt_logins.clone())
             .map_or(before.exempt_logins, api::NameList::new),
@@ -314,7 +329,10 @@ fn next_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
     let keyed = before.filter(|before| before.keys.is_some() && observed.keys.is_some());
     match keyed {
         // No rollback was found, so another leader has recorded a later reading.
-        Some(before) if observed.unreported.fence.is_none() && epoch(fence.as_ref()) < fence_epoch(before) => {
+        Some(before)
+            if observed.unreported.fence.is_none()
+                && epoch(fence.as_ref()) < fence_epoch(before) =>
+        {
             before.fence.clone()
         }
         _ => fence,
@@ -442,11 +460,17 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
 mod tests {
     use std::sync::Arc;
 
-    use fencedlock_store::{Examination, proof::{ClaimForm, GuardScope, Profile}};
+    use fencedlock_store::{
+        Examination,
+        proof::{ClaimForm, GuardScope, Profile},
+    };
     use serde_json::json;
 
     use super::*;
-    use crate::decide::{boundary_snapshot::UnreportedResults, changes::boundary_needs_write, deferral::only_reports_takeover};
+    use crate::decide::{
+        boundary_snapshot::UnreportedResults, changes::boundary_needs_write,
+        deferral::only_reports_takeover,
+    };
 
     fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         super::decide(observed, &ProblemFacts::default())
@@ -658,8 +682,14 @@ mod tests {
                 .status
             };
         let first = next(None, 10, 0, false);
-        let recorded = WriteBoundary { status: Some(first.clone()), ..boundary("Postgres") };
-        assert!(!boundary_needs_write(&recorded, &next(Some(&first), 500, 0, false)));
+        let recorded = WriteBoundary {
+            status: Some(first.clone()),
+            ..boundary("Postgres")
+        };
+        assert!(!boundary_needs_write(
+            &recorded,
+            &next(Some(&first), 500, 0, false)
+        ));
         assert!(
             !boundary_needs_write(&recorded, &next(Some(&first), 5, 0, false)),
             "another replica has read it later"

@@ -2,8 +2,15 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::{api::{self, Drill, FencedLock, WriteBoundary, conditions::ConditionDraft}, epoch::Epoch};
-use fencedlock_rules::{conditions::health::StoreHealth, evidence::{Evidence, LockState}, schema::FieldError};
+use fencedlock_core::{
+    api::{self, Drill, FencedLock, WriteBoundary, conditions::ConditionDraft},
+    epoch::Epoch,
+};
+use fencedlock_rules::{
+    conditions::health::StoreHealth,
+    evidence::{Evidence, LockState},
+    schema::FieldError,
+};
 use fencedlock_store::Examination;
 use k8s_openapi::jiff::Timestamp;
 
@@ -71,7 +78,10 @@ pub(crate) struct BoundarySnapshot<'a> {
 #[cfg(test)]
 impl<'a> BoundarySnapshot<'a> {
     /// What a process knows before any job has ended.
-    pub(super) fn without_results(boundary: &'a WriteBoundary, lock: Option<&'a FencedLock>) -> Self {
+    pub(super) fn without_results(
+        boundary: &'a WriteBoundary,
+        lock: Option<&'a FencedLock>,
+    ) -> Self {
         Self {
             boundary,
             lock,
@@ -97,5 +107,4 @@ impl<'a> BoundarySnapshot<'a> {
             now: Timestamp::UNIX_EPOCH,
         }
     }
-
 }

@@ -4,7 +4,10 @@
 //! in a steady state, and is published only with another change.
 
 use fencedlock_core::{
-    api::{FencedLock, FencedLockStatus, Problem, ReplicationStatus, WriteBoundary, WriteBoundaryStatus},
+    api::{
+        FencedLock, FencedLockStatus, Problem, ReplicationStatus, WriteBoundary,
+        WriteBoundaryStatus,
+    },
     epoch::recover,
 };
 use fencedlock_rules::counts_reset::CountsReset;
@@ -27,7 +30,8 @@ pub(crate) fn boundary_needs_write(boundary: &WriteBoundary, next: &WriteBoundar
         return true;
     };
 
-    let shows_first_claim = CountsReset::of(boundary).is_some_and(|reset| reset.has_first_claim(recorded, next));
+    let shows_first_claim =
+        CountsReset::of(boundary).is_some_and(|reset| reset.has_first_claim(recorded, next));
     shows_first_claim || boundary_differs(recorded, next)
 }
 
@@ -49,7 +53,9 @@ pub(super) fn boundary_differs(recorded: &WriteBoundaryStatus, next: &WriteBound
         (compared.fence, compared.keys) = (recorded.fence.clone(), recorded.keys);
     }
     if recorded.replication.is_none() {
-        compared.replication.take_if(|first| !has_standbys_or_loss(first));
+        compared
+            .replication
+            .take_if(|first| !has_standbys_or_loss(first));
     }
 
     compared != eager(recorded)
@@ -111,12 +117,17 @@ mod tests {
     fn only_the_lazy_fields_of_a_lock_cause_no_write() {
         let status = json!({"epoch": 7, "validUntil": LATE, "problems": problems("m", EARLY)});
         let spec = json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": "a"}}});
-        let mut lock: FencedLock = serde_json::from_value(json!({"metadata": {}, "spec": spec, "status": status})).unwrap();
+        let mut lock: FencedLock =
+            serde_json::from_value(json!({"metadata": {}, "spec": spec, "status": status}))
+                .unwrap();
 
         for (fields, expected) in [
             (json!({}), false),
             (json!({"problems": problems("m", LATE)}), false),
-            (json!({"terms": [{"epoch": 7, "began": EARLY, "refused": 3}]}), false),
+            (
+                json!({"terms": [{"epoch": 7, "began": EARLY, "refused": 3}]}),
+                false,
+            ),
             (json!({"problems": problems("another", EARLY)}), true),
             (json!({"problems": []}), true),
             (json!({"epoch": 8}), true),
@@ -127,7 +138,11 @@ mod tests {
             (json!({"holderName": "pod"}), true),
             (json!({"deletionPolicy": "Open"}), true),
         ] {
-            assert_eq!(lock_needs_write(&lock, &changed(&status, &fields)), expected, "{fields}");
+            assert_eq!(
+                lock_needs_write(&lock, &changed(&status, &fields)),
+                expected,
+                "{fields}"
+            );
         }
 
         lock.status = None;
@@ -136,30 +151,47 @@ mod tests {
 
     #[test]
     fn only_the_lazy_fields_of_a_boundary_cause_no_write() {
-        let status = json!({"fence": {"epoch": 7}, "guardCounter": 3, "problems": problems("m", EARLY)});
+        let status =
+            json!({"fence": {"epoch": 7}, "guardCounter": 3, "problems": problems("m", EARLY)});
         let logins = json!({"count": 1, "names": ["app"]});
 
         for (fields, expected) in [
             (json!({}), false),
             (json!({"checkedAt": LATE, "lastClaimAt": LATE}), false),
-            (json!({"exemptLogins": logins, "unlistedWriters": logins}), false),
+            (
+                json!({"exemptLogins": logins, "unlistedWriters": logins}),
+                false,
+            ),
             (json!({"unclaimedCounter": 2}), false),
             (json!({"problems": problems("m", LATE)}), false),
             (json!({"replication": {"server": "p"}}), false),
-            (json!({"replication": {"standbys": [{"name": "a", "state": "AtRisk"}]}}), true),
+            (
+                json!({"replication": {"standbys": [{"name": "a", "state": "AtRisk"}]}}),
+                true,
+            ),
             (json!({"replication": {"recovery": {"cause": "c"}}}), true),
             (json!({"problems": problems("another", EARLY)}), true),
             (json!({"fence": {"epoch": 8}}), true),
             (json!({"guardCounter": 4}), true),
-            (json!({"refusals": [{"cause": "NoClaim", "count": 1}]}), true),
+            (
+                json!({"refusals": [{"cause": "NoClaim", "count": 1}]}),
+                true,
+            ),
             (json!({"mode": "Enforce"}), true),
             (json!({"checkedAt": LATE, "verdict": "Violated"}), true),
         ] {
             let next = changed(&status, &fields);
-            assert_eq!(boundary_needs_write(&boundary(&status), &next), expected, "{fields}");
+            assert_eq!(
+                boundary_needs_write(&boundary(&status), &next),
+                expected,
+                "{fields}"
+            );
         }
 
-        assert!(boundary_needs_write(&boundary(&Value::Null), &WriteBoundaryStatus::default()));
+        assert!(boundary_needs_write(
+            &boundary(&Value::Null),
+            &WriteBoundaryStatus::default()
+        ));
     }
 
     #[test]
@@ -183,23 +215,37 @@ mod tests {
             (500, 100, true),
         ] {
             let next = changed(&status, &keys(epoch, floor));
-            assert_eq!(boundary_needs_write(&boundary(&status), &next), expected, "{epoch} {floor}");
+            assert_eq!(
+                boundary_needs_write(&boundary(&status), &next),
+                expected,
+                "{epoch} {floor}"
+            );
         }
     }
 
     #[test]
     fn only_the_first_claim_after_a_reset_causes_a_write() {
-        let reset = CountsReset::of_drill(&serde_json::from_value(
-            json!({"request": "r", "beganAt": EARLY, "tookMicroseconds": 1, "refused": 0})).unwrap()).unwrap();
+        let reset = CountsReset::of_drill(
+            &serde_json::from_value(
+                json!({"request": "r", "beganAt": EARLY, "tookMicroseconds": 1, "refused": 0}),
+            )
+            .unwrap(),
+        )
+        .unwrap();
         let later = "2026-12-01T00:10:00Z";
 
         for (recorded, expected) in [(None, true), (Some(EARLY), true), (Some(LATE), false)] {
             let status = json!({"lastClaimAt": recorded});
             let mut boundary = boundary(&status);
-            boundary.metadata.annotations = Some([(COUNTS_RESET_ANNOTATION.into(), reset.to_string())].into());
+            boundary.metadata.annotations =
+                Some([(COUNTS_RESET_ANNOTATION.into(), reset.to_string())].into());
 
             let next = changed(&status, &json!({"lastClaimAt": later}));
-            assert_eq!(boundary_needs_write(&boundary, &next), expected, "{recorded:?}");
+            assert_eq!(
+                boundary_needs_write(&boundary, &next),
+                expected,
+                "{recorded:?}"
+            );
         }
     }
 }

@@ -11,9 +11,8 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::{
     boundary::BoundaryDecision,
- boundary_snapshot::{BoundarySnapshot, KnownFence},
- changes,
-    enrolment,
+    boundary_snapshot::{BoundarySnapshot, KnownFence},
+    changes, enrolment,
 };
 
 /// The longest expected duration of a takeover that is not blocked.
@@ -111,7 +110,10 @@ pub(super) fn only_reports_takeover(
         && fences.is_some_and(|(before, next)| before.epoch.get() + 1 == next.epoch.get())
         && decision.announcements.is_empty()
         && !decision.needs_reactivation
-        && !changes::boundary_differs(&without_takeover_details(before, lasting_proof), &without_takeover_details(next, lasting_proof))
+        && !changes::boundary_differs(
+            &without_takeover_details(before, lasting_proof),
+            &without_takeover_details(next, lasting_proof),
+        )
 }
 
 /// The status without what a takeover changes: the fence, the messages, and the time of the proof if the

@@ -15,7 +15,8 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::{
-    conditions::ActivationState, evidence::Evidence, lock::UnreadBoundaries, owner::PodRead, schema::FieldError,
+    conditions::ActivationState, evidence::Evidence, lock::UnreadBoundaries, owner::PodRead,
+    schema::FieldError,
 };
 use k8s_openapi::jiff::Timestamp;
 

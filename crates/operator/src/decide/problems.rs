@@ -17,7 +17,9 @@ use fencedlock_rules::{
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
-use super::{boundary_snapshot::BoundarySnapshot, changes, installation::note_hidden_problems, observing};
+use super::{
+    boundary_snapshot::BoundarySnapshot, changes, installation::note_hidden_problems, observing,
+};
 
 /// What the problems depend on, besides the boundary's snapshot.
 #[derive(Default)]

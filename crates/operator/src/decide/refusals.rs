@@ -38,17 +38,24 @@ impl Refusals {
             counter: status.and_then(|status| status.guard_counter),
             unclaimed_counter: status.and_then(|status| status.unclaimed_counter),
             total: status.and_then(|status| status.refused.clone()),
-            groups: status.map(|status| status.refusals.clone()).unwrap_or_default(),
+            groups: status
+                .map(|status| status.refusals.clone())
+                .unwrap_or_default(),
         }
     }
 
     /// Adds the writes that the recorded status does not include. `fence` is that of the next status. Returns their
     /// number, and the Events for the lock.
-    pub(super) fn count(&mut self, observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> (u64, Vec<EventDraft>) {
+    pub(super) fn count(
+        &mut self,
+        observed: &BoundarySnapshot<'_>,
+        fence: Option<&Fence>,
+    ) -> (u64, Vec<EventDraft>) {
         let added = newly_refused(observed);
         let last = observed.last.as_deref();
         let detail = last.map_or(&RefusalDetail::Unknown, |last| &last.refusal_detail);
-        let (counts, login) = counts_by_cause(detail, added, self.unclaimed_counter.unwrap_or_default());
+        let (counts, login) =
+            counts_by_cause(detail, added, self.unclaimed_counter.unwrap_or_default());
 
         // Both counters in a status must be from one reading.
         self.counter = observed.counter.or(self.counter);
@@ -60,7 +67,11 @@ impl Refusals {
 
         // Writes that were counted in mode Observe were accepted, even if the mode has changed since.
         let WriteBoundary { spec, status, .. } = observed.boundary;
-        if spec.observes() || status.as_ref().is_some_and(|before| before.observed.is_some()) {
+        if spec.observes()
+            || status
+                .as_ref()
+                .is_some_and(|before| before.observed.is_some())
+        {
             self.total = None;
             return (added, Vec::new());
         }
@@ -83,7 +94,8 @@ impl Refusals {
         // With keys, the fence shows the highest epoch of any key. Its rise does not mean that the counted term
         // has ended, so the count stays until further writes are refused.
         let is_keyed = observed.keys.is_some();
-        self.total.take_if(|total| total.epoch < epoch && !is_ahead && !is_keyed);
+        self.total
+            .take_if(|total| total.epoch < epoch && !is_ahead && !is_keyed);
 
         // Before the first epoch the guard refused all writers, so those refusals belong to no term.
         let before = observed.boundary.status.as_ref();
@@ -91,8 +103,15 @@ impl Refusals {
             return;
         }
 
-        let earlier = self.total.take().filter(|total| total.epoch == epoch).map_or(0, |total| total.count);
-        let description = observed.last.as_ref().and_then(|last| last.last_refused.as_deref());
+        let earlier = self
+            .total
+            .take()
+            .filter(|total| total.epoch == epoch)
+            .map_or(0, |total| total.count);
+        let description = observed
+            .last
+            .as_ref()
+            .and_then(|last| last.last_refused.as_deref());
         self.total = Some(RefusedWrites {
             epoch,
             count: earlier.saturating_add(added).min(Epoch::MAX_VALUE),
@@ -115,8 +134,12 @@ impl Refusals {
                 cause,
                 count,
                 last_at: Some(Time(truncate_to_seconds(observed.now))),
-                epoch: epoch.filter(|_| cause == RefusalCause::FormerOwner && observed.keys.is_none()),
-                logins: login.iter().map(|login| shorten(login, MAX_LOGIN)).collect(),
+                epoch: epoch
+                    .filter(|_| cause == RefusalCause::FormerOwner && observed.keys.is_none()),
+                logins: login
+                    .iter()
+                    .map(|login| shorten(login, MAX_LOGIN))
+                    .collect(),
             };
             let event = event(&observed.boundary.name_any(), &group);
             events.extend(record(&mut self.groups, group).then_some(event));

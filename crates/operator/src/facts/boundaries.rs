@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use fencedlock_core::api::{BoundaryType, FencedLock, WriteBoundary};
-use fencedlock_rules::{lock::UnreadBoundaries, conditions::ActivationState, evidence::Evidence, transactions};
+use fencedlock_rules::{
+    conditions::ActivationState, evidence::Evidence, lock::UnreadBoundaries, transactions,
+};
 use fencedlock_store::{Owner, fence::owner};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, ResourceExt, api::ListParams};
@@ -34,7 +36,8 @@ pub(crate) async fn cached_boundaries(
 ) -> (Vec<BoundaryEntry>, Option<UnreadBoundaries>) {
     let failure = wait_until_started(&shard.caches.watches.boundaries)
         .await
-        .err().map(|error| unread(&error));
+        .err()
+        .map(|error| unread(&error));
 
     let unlisted = shard
         .caches

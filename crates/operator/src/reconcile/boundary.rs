@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Problem, FencedLock, WriteBoundary, WriteBoundaryStatus,
+    BoundaryVerdict, FencedLock, Problem, WriteBoundary, WriteBoundaryStatus,
     conditions::{self, ConditionDraft, Truth, boundary as on_boundary, reason},
 };
 use fencedlock_rules::{
@@ -19,12 +19,8 @@ use super::{boundary_intake, boundary_jobs::PlannedJobs};
 use crate::{
     decide,
     decide::{
-        boundary::BoundaryDecision,
- boundary_snapshot::BoundarySnapshot,
- changes,
-        deferral,
-        deferral::Deferral,
-        deletion,
+        boundary::BoundaryDecision, boundary_snapshot::BoundarySnapshot, changes, deferral,
+        deferral::Deferral, deletion,
     },
     error::{Error, run_isolated},
     facts,
@@ -119,7 +115,12 @@ async fn update_status(
 
     let is_reading_permissions = jobs.reads_permissions() || shard.jobs.coverage.is_running(key);
     let are_locks_waiting = shard.lock_queue.has_backlog();
-    match deferral::of_status(&observed, &decision, is_reading_permissions, are_locks_waiting) {
+    match deferral::of_status(
+        &observed,
+        &decision,
+        is_reading_permissions,
+        are_locks_waiting,
+    ) {
         Some(Deferral::Permissions | Deferral::Enrolment) => Ok(None),
         Some(Deferral::OtherLocks) => Ok(Some(TAKEOVER_REPORT_DELAY)),
         None => {
@@ -169,9 +170,15 @@ async fn report(
 
     let recorded = store(shard, key, boundary, decision.status).await?;
     shard.jobs.proofs.mark_reported(key, &recorded);
-    shard.metrics.refused(boundary.spec.type_, decision.newly_refused);
+    shard
+        .metrics
+        .refused(boundary.spec.type_, decision.newly_refused);
 
-    let events = [decision.announcements, shard.caches.failovers.take_events(key)].concat();
+    let events = [
+        decision.announcements,
+        shard.caches.failovers.take_events(key),
+    ]
+    .concat();
     shard.writers.events.publish(boundary, events);
     if let Some(lock) = lock.filter(|_| !decision.lock_events.is_empty()) {
         shard.writers.events.publish(lock, decision.lock_events);
@@ -191,14 +198,23 @@ async fn store(
         return Ok(boundary.status.clone().unwrap_or_default());
     }
 
-    let written = shard.writers.statuses.record_boundary(boundary.clone(), next).await;
+    let written = shard
+        .writers
+        .statuses
+        .record_boundary(boundary.clone(), next)
+        .await;
     // The write's watch event requeues the lock. If the write is rejected, the lock must still see the evidence.
     let written = written.inspect_err(|_| {
-        shard.lock_queue.push(&key.sibling(&boundary.spec.lock_ref.name));
+        shard
+            .lock_queue
+            .push(&key.sibling(&boundary.spec.lock_ref.name));
     })?;
 
     let recorded = written.status.clone().unwrap_or_default();
-    shard.caches.failovers.mark_written(key, recorded.replication.clone());
+    shard
+        .caches
+        .failovers
+        .mark_written(key, recorded.replication.clone());
     shard.caches.boundaries.store_own_write(written);
     Ok(recorded)
 }

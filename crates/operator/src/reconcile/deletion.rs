@@ -233,13 +233,8 @@ impl Deletion {
     }
 
     /// Reads the boundary and its lock without the cache, and decides what to do about the guard.
-<<<<<<< HEAD
-    async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), String> {
-        let read = Box::pin(live_objects(&self.shard.client, &self.boundary));
-=======
     async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), OpenError> {
-        let read = Box::pin(live_objects(&self.shard.client, &self.boundary.object));
->>>>>>> b7139b30 (operator: Type the errors of the heartbeat, the record and deletions)
+        let read = Box::pin(live_objects(&self.shard.client, &self.boundary));
         let live = with_timeout(self.shard.settings.reconcile_timeout, read)
             .await
             .map_err(OpenError::Unconfirmed)?;

@@ -308,7 +308,13 @@ async fn store(
     shard.caches.locks.store_own_write(written);
 
     shard.track_highest_epoch(&recorded);
-    if observed.lock.status.as_ref().and_then(|before| before.epoch) != decision.status.epoch {
+    if observed
+        .lock
+        .status
+        .as_ref()
+        .and_then(|before| before.epoch)
+        != decision.status.epoch
+    {
         facts::fences::forget_fences(shard, &observed.boundaries);
     }
 

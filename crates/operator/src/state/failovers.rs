@@ -254,7 +254,10 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::decide::{changes::boundary_needs_write, failover::tests::{LOCK, boundary, reading, summary}};
+    use crate::decide::{
+        changes::boundary_needs_write,
+        failover::tests::{LOCK, boundary, reading, summary},
+    };
 
     /// An operator process.
     #[derive(Default)]
@@ -297,9 +300,7 @@ mod tests {
             (false, String::new())
         );
         assert_eq!(
-            first
-                .read(&object, "p async a")
-                .reconcile(&mut object),
+            first.read(&object, "p async a").reconcile(&mut object),
             (true, "a:AtRisk".into())
         );
         assert_eq!(
@@ -308,9 +309,7 @@ mod tests {
         );
         for replica in [first, second] {
             assert_eq!(
-                replica
-                    .read(&object, "p sync")
-                    .reconcile(&mut object),
+                replica.read(&object, "p sync").reconcile(&mut object),
                 (false, "a:Missing".into())
             );
         }
@@ -320,18 +319,14 @@ mod tests {
     fn a_replica_that_writes_second_adds_its_readings_but_undoes_no_promotion() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
         second.read(&object, "p async b");
-        first
-            .read(&object, "p async a")
-            .reconcile(&mut object);
+        first.read(&object, "p async a").reconcile(&mut object);
         assert_eq!(
             second.reconcile(&mut object),
             (true, "a:Missing b:AtRisk".into())
         );
 
         second.read(&object, "p async a b");
-        first
-            .read(&object, "a async b")
-            .reconcile(&mut object);
+        first.read(&object, "a async b").reconcile(&mut object);
         assert_eq!(
             second.reconcile(&mut object),
             (false, "b:AtRisk recover".into())
@@ -341,15 +336,11 @@ mod tests {
     #[test]
     fn a_reading_from_before_a_promotion_that_another_replica_recorded_is_dropped() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
-        first
-            .read(&object, "p sync a")
-            .reconcile(&mut object);
+        first.read(&object, "p sync a").reconcile(&mut object);
         second.read(&object, "p sync a");
         let early = Instant::now();
         assert_eq!(
-            first
-                .read(&object, "a<p sync")
-                .reconcile(&mut object),
+            first.read(&object, "a<p sync").reconcile(&mut object),
             (true, String::new())
         );
 
@@ -383,10 +374,7 @@ mod tests {
     fn evidence_outlasts_a_recreated_boundary() {
         let (mut object, replica) = (object(), Replica::default());
         replica.read(&object, "p async a").read(&object, "p sync");
-        assert_eq!(
-            replica.reconcile(&mut object),
-            (true, "a:Missing".into())
-        );
+        assert_eq!(replica.reconcile(&mut object), (true, "a:Missing".into()));
         assert_eq!(
             replica.read(&object, "p sync").reconcile(&mut object),
             (false, "a:Missing".into())
@@ -395,9 +383,6 @@ mod tests {
         replica.0.deleted(&key_of(&object));
         object.metadata.uid = Some("another".into());
         object.status = None;
-        assert_eq!(
-            replica.reconcile(&mut object),
-            (true, "a:Missing".into())
-        );
+        assert_eq!(replica.reconcile(&mut object), (true, "a:Missing".into()));
     }
 }

@@ -70,8 +70,15 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
         &lock_state,
         context.has_lapsed,
     );
-    let (status, stalls_at) =
-        next_status(observed, context, &before, &epochs, &activations, &assessment, &now);
+    let (status, stalls_at) = next_status(
+        observed,
+        context,
+        &before,
+        &epochs,
+        &activations,
+        &assessment,
+        &now,
+    );
 
     let new_term = new_term(observed, &epochs.decision);
     let mut announcements = lock_events(&before, &status, &assessment.owner, new_term.as_ref());

@@ -1,8 +1,8 @@
 //! The progress of a grant or a revocation at a lock's boundaries.
 
-use fencedlock_rules::lock::UnreadBoundaries;
 use fencedlock_core::api::{FencedLockStatus, LockClass};
 use fencedlock_rules::conditions::ActivationState;
+use fencedlock_rules::lock::UnreadBoundaries;
 use fencedlock_store::fence;
 
 use super::epochs::EpochPlan;
@@ -61,9 +61,7 @@ pub(super) fn plan_activations<'a>(
             .filter(|(name, _)| is_blocking(name))
             .cloned()
             .collect(),
-        list_error: observed
-            .boundaries_unread.as_ref()
-            .filter(|_| is_critical),
+        list_error: observed.boundaries_unread.as_ref().filter(|_| is_critical),
         all,
     }
 }

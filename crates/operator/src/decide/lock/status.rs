@@ -124,8 +124,14 @@ fn next_conditions(
     before: &FencedLockStatus,
     now: Timestamp,
 ) -> (Vec<Condition>, Option<Timestamp>) {
-    let (mut conditions, stalls_at) = conditions::lock(facts, &assessment.fencing, &before.conditions, now);
-    conditions.extend(merge(&before.conditions, assessment.health.clone(), facts.generation, now));
+    let (mut conditions, stalls_at) =
+        conditions::lock(facts, &assessment.fencing, &before.conditions, now);
+    conditions.extend(merge(
+        &before.conditions,
+        assessment.health.clone(),
+        facts.generation,
+        now,
+    ));
 
     (conditions, stalls_at)
 }

@@ -15,7 +15,10 @@ use k8s_openapi::{
 
 use super::{counter_reading::CounterReading, schedule::ExaminationStart};
 use crate::{
-    decide::{boundary::is_rolled_back, boundary_snapshot::{KnownFence, UnreportedResults}},
+    decide::{
+        boundary::is_rolled_back,
+        boundary_snapshot::{KnownFence, UnreportedResults},
+    },
     state::schedule::refresh_interval,
 };
 

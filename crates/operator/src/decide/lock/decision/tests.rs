@@ -15,7 +15,10 @@ use fencedlock_core::{
         term::LeaseView,
     },
 };
-use fencedlock_rules::{lock::UnreadBoundaries, conditions::ActivationState, evidence, evidence::Evidence, owner::PodRead};
+use fencedlock_rules::{
+    conditions::ActivationState, evidence, evidence::Evidence, lock::UnreadBoundaries,
+    owner::PodRead,
+};
 use serde_json::json;
 
 use super::*;
@@ -494,7 +497,10 @@ fn a_blocked_lock_needs_no_further_write() {
     let mut observed = recorded(observed, &first);
     for second in [1, 2, 20] {
         observed.now = at(second);
-        assert!(!changes::lock_needs_write(&observed.lock, &decision_for(&observed).status));
+        assert!(!changes::lock_needs_write(
+            &observed.lock,
+            &decision_for(&observed).status
+        ));
     }
 }
 
@@ -576,7 +582,10 @@ fn superseded_activation_is_repeated_only_if_the_fence_is_no_longer_ahead() {
 fn every_part_of_the_status_tells_a_refused_list_from_a_failed_one() {
     for (unread, expected) in [
         (UnreadBoundaries::Refused("no".into()), reason::FORBIDDEN),
-        (UnreadBoundaries::Failed("down".into()), reason::BOUNDARY_UNREADABLE),
+        (
+            UnreadBoundaries::Failed("down".into()),
+            reason::BOUNDARY_UNREADABLE,
+        ),
     ] {
         let mut observed = active();
         observed.boundaries[0].state = BoundaryEntryState::Unreadable(unread.clone());
@@ -586,7 +595,12 @@ fn every_part_of_the_status_tells_a_refused_list_from_a_failed_one() {
         let registered = find(&status.conditions, on::BOUNDARY_REGISTERED).unwrap();
         assert_eq!(status.reason.as_deref(), Some(expected));
         assert_eq!(registered.reason, expected);
-        assert!(status.problems.iter().any(|problem| problem.reason == expected));
+        assert!(
+            status
+                .problems
+                .iter()
+                .any(|problem| problem.reason == expected)
+        );
     }
 }
 
