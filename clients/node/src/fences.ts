@@ -1,13 +1,13 @@
 // Runs work under the application's lock and its fence. Start from `fences`.
 
 import { type Check, checkFor } from "./check";
-import { runWith, type Scope, scopes } from "./claims";
+import { isChecked, runWith, type Scope, scopes } from "./claims";
 import { accessOf, type Database } from "./databases";
 import { ClaimStates } from "./ending";
 import { FencingError } from "./errors";
 import { type ForwardedOptions, requireForwarded } from "./forwarded";
 import { reportNothingChecked } from "./idle";
-import { install } from "./install";
+import { callsEnter, install } from "./install";
 import { type Ledger, TableLedger } from "./ledger";
 import { type Acquire, assertLock, type Awaitable, type CallbackLock, type Held, type Lock, type OrderedLock, type Release, type Unlock, withLock } from "./locks";
 import { assertMaySkipFence, type Fencing, isFencingOff } from "./off";
@@ -193,6 +193,9 @@ export async function forwarded<T>(lock: string, claim: string | null | undefine
 
 async function addClaim<T>(scope: Scope, work: (active: readonly Scope[]) => Awaitable<T>): Promise<T> {
   if (!scope.claim.includes("=")) throw new TypeError(`${JSON.stringify(scope.claim)} is not a claim: expected namespace/lock=epoch@holder`);
+  if (!scope.needsCheck && !callsEnter() && scope.claim.split("\n").some(isChecked)) {
+    throw new FencingError("an earlier version of fencedlock has instrumented node-postgres, and would not check this claim: upgrade every copy that `npm ls fencedlock` lists");
+  }
   const active = [...scopes(), scope];
   return runWith(active, () => work(active)).finally(() => (scope.ended = true));
 }

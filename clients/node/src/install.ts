@@ -18,6 +18,7 @@ const INSTALLED = Symbol.for("fencedlock.installed");
 const NATIVE_CLIENT = "this connection is from pg-native or another driver, and cannot carry the claim: use the JavaScript client of node-postgres";
 const connections = processWide("connections", new WeakMap<Client, Connection>());
 const detached = new WeakSet<object>();
+const instrumentation = processWide("instrumentation", { callsEnter: false });
 
 /**
  * Makes every client of node-postgres send the current claims. `fences()` and `withClaim()` call it, and repeating it does nothing.
@@ -28,6 +29,11 @@ export function install(pg: Driver = require("pg") as Driver): void {
   once(pg.Client.prototype as Client, instrumentClient);
   // pg.Pool only binds pg-pool to a class of client.
   once(Object.getPrototypeOf(pg.Pool.prototype) as Pool, instrumentPool);
+}
+
+/** False if an earlier version of this package has instrumented node-postgres first. It would send a checked claim without checking it. */
+export function callsEnter(): boolean {
+  return instrumentation.callsEnter;
 }
 
 /** Throws unless `client` sends claims and can run a transaction of its own. */
@@ -89,6 +95,7 @@ function instrumentPool(prototype: Pool): void {
 
 function instrumentClient(prototype: Client): void {
   const { connect, query, end } = prototype;
+  instrumentation.callsEnter = true;
 
   function connectionOf(client: Client): Connection {
     if (!connections.has(client)) connections.set(client, new Connection(client, query));

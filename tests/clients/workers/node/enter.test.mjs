@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { afterEach, beforeEach, test } from "node:test";
-import { detach, fences, isLostOwnership, LostOwnership, NothingChecked } from "fencedlock";
+import { detach, fences, isLostOwnership, LostOwnership, NothingChecked, withClaim } from "fencedlock";
 import createKnex from "knex";
 import pg from "pg";
 import Cursor from "pg-cursor";
@@ -106,4 +106,13 @@ test("a database without a guard works inside a hold, is reported, and does not 
   closers.push(() => other.end());
   await assert.rejects(hold(() => other.query("select").then(() => other.query("select")), { requireCheck: true }), NothingChecked);
   assert.deepEqual(warn.mock.calls.map(({ arguments: [text] }) => text.includes("a database without a guard")), [true]);
+});
+
+test("no checked claim is used if an earlier version of the package has instrumented node-postgres", async () => {
+  const [[claim]] = await takeOver();
+  const instrumentation = globalThis[Symbol.for("fencedlock.instrumentation")];
+  instrumentation.callsEnter = false;
+  closers.push(() => (instrumentation.callsEnter = true));
+  await assert.rejects(hold(assert.fail), /upgrade every copy/);
+  await assert.rejects(withClaim(claim, assert.fail), /upgrade every copy/);
 });
