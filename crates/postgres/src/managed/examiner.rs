@@ -72,7 +72,10 @@ impl Examiner<'_> {
             backend.database.forget_missing_guard(&backend.declaration);
         }
 
-        if self.examination.findings.unfinished().is_some() {
+        let outdated = self
+            .installed
+            .outdated_record(self.template, &backend.declaration);
+        if self.examination.findings.unfinished().is_some() && outdated.is_none() {
             return Ok(());
         }
         self.examination
@@ -275,10 +278,13 @@ impl Examiner<'_> {
         // The operator's own upgrade may succeed at the next attempt, so the last proof counts until it expires. That
         // does not hold for a guard without the snapshot check.
         self.examination.voids_proof |= record.is_manual() || !record.records_claim_time;
-        let fault = refusal.fault().filter(|_| !record.is_manual());
-        self.examination
-            .findings
-            .push(Finding::failed_check(message, fault));
+        let findings = &mut self.examination.findings;
+        if record.is_manual() {
+            findings.push(Finding::failed_check(message, None));
+        } else {
+            // An unfinished attempt is repeated soon.
+            findings.end_early(Obstacle::failure(refusal.fault()), message);
+        }
         true
     }
 
