@@ -56,6 +56,23 @@ impl BoundaryEvidence {
     pub const fn refuses_takes(&self) -> bool {
         self.refused_takes >= REFUSED_TAKES_THRESHOLD
     }
+
+    /// Adds what other evidence holds against the guard: its findings, and its lack of a valid proof.
+    pub fn worsen_by(&mut self, other: Self) {
+        for finding in other.findings.iter() {
+            if !self.findings.has(&finding.reason) {
+                self.findings.push(finding.clone());
+            }
+        }
+
+        if other
+            .proof
+            .as_ref()
+            .is_none_or(|proof| proof.void.is_some())
+        {
+            self.proof = other.proof;
+        }
+    }
 }
 
 /// The reasons that a backend or a withdrawal may give for a missing proof, instead of `Inconclusive`.

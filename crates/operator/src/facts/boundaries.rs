@@ -202,16 +202,20 @@ fn state(
     }
 }
 
-/// The evidence for the lock's verdict. The proof of a ServiceAccount boundary counts only while its status
-/// contains one, because another replica may have withdrawn it.
+/// The evidence for the lock's verdict, without what another leader may have refuted or withdrawn since.
 fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
     let mut evidence = evidence(shard, boundary, Timestamp::now());
-    if let Evidence::Seen(seen) = &mut evidence
-        && boundary.spec.fenced_account().is_some()
-        && !has_published_proof(boundary)
-    {
+    let Evidence::Seen(seen) = &mut evidence else {
+        return evidence;
+    };
+
+    if let Some(foreign) = shard.jobs.proofs.foreign_finding(boundary) {
+        seen.worsen_by(foreign);
+    }
+    if boundary.spec.fenced_account().is_some() && !has_published_proof(boundary) {
         seen.proof = None;
     }
+
     evidence
 }
 

@@ -225,6 +225,12 @@ impl Lifecycle {
         self.overlap.may_record(next, self.evidence.last_started())
     }
 
+    /// Whether `recorded` is a bad verdict that another leader may have based on later evidence.
+    pub(super) fn has_foreign_finding(&self, recorded: &WriteBoundaryStatus) -> bool {
+        self.overlap
+            .has_foreign_finding(recorded, self.evidence.last_started())
+    }
+
     /// The stored `status` includes all results.
     pub(super) fn reported(&mut self, status: &WriteBoundaryStatus) {
         self.publication.reported(status);

@@ -3,7 +3,7 @@
 //! The compare-and-swap does not prevent that: both watch the boundary, so each writes over its current version.
 
 use fencedlock_core::{
-    api::{BoundaryVerdict, WriteBoundaryStatus},
+    api::{BoundaryVerdict, WriteBoundaryStatus, conditions::reason},
     epoch::Epoch,
 };
 use tokio::time::Instant;
@@ -14,6 +14,7 @@ use crate::decide::boundary::fence_epoch;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Standing {
     verdict: Option<BoundaryVerdict>,
+    reason: Option<&'static str>,
     fence: Option<Epoch>,
 }
 
@@ -21,6 +22,7 @@ impl Standing {
     fn of(status: Option<&WriteBoundaryStatus>) -> Self {
         Self {
             verdict: status.and_then(|status| status.verdict),
+            reason: status.and_then(|status| reason::known(status.reason.as_deref()?)),
             fence: status.and_then(fence_epoch),
         }
     }
@@ -58,6 +60,18 @@ impl Overlap {
         }
 
         is_foreign
+    }
+
+    /// Whether `recorded` is a bad verdict that another process may have based on later evidence.
+    pub(super) fn has_foreign_finding(
+        &self,
+        recorded: &WriteBoundaryStatus,
+        examined_at: Option<Instant>,
+    ) -> bool {
+        let recorded = Standing::of(Some(recorded));
+        let is_foreign = recorded != self.known || examined_at < self.foreign_at;
+
+        is_foreign && recorded.verdict < Some(BoundaryVerdict::RiskAccepted)
     }
 
     /// Whether `next` may replace the status that was followed last. `examined_at` is the start of this process's last
@@ -113,6 +127,43 @@ mod tests {
                 .map(|examined_at| overlap.may_record(&status(ours), examined_at));
             assert_eq!(allowed, [!waits, !waits, true], "{ours:?} over {theirs:?}");
         }
+    }
+
+    #[test]
+    fn a_foreign_finding_counts_for_the_lock_until_a_later_proof_attempt() {
+        let now = Instant::now();
+        let (violated, earlier, later) = (
+            status(("Violated", 7)),
+            Some(now - SECOND),
+            Some(now + SECOND),
+        );
+        let mut overlap = Overlap::new(Some(&status(("Proven", 7))), None);
+
+        assert!(
+            overlap.has_foreign_finding(&violated, earlier),
+            "before it is followed"
+        );
+        assert!(!overlap.has_foreign_finding(&status(("Proven", 8)), earlier));
+
+        overlap.follow(Some(&violated), now);
+        assert!(overlap.has_foreign_finding(&violated, earlier));
+        assert!(!overlap.has_foreign_finding(&violated, later));
+    }
+
+    #[test]
+    fn another_reason_for_a_bad_verdict_is_a_new_finding() {
+        let unproven = |reason: &str| WriteBoundaryStatus {
+            reason: Some(reason.to_owned()),
+            ..status(("Unproven", 7))
+        };
+        let now = Instant::now();
+        let mut overlap = Overlap::new(Some(&unproven("ProofPending")), None);
+
+        assert!(!overlap.follow(Some(&unproven("ProofPending")), now));
+        assert!(overlap.may_record(&status(("Proven", 7)), Some(now - SECOND)));
+
+        assert!(overlap.follow(Some(&unproven("GuardAltered")), now));
+        assert!(!overlap.may_record(&status(("Proven", 7)), Some(now - SECOND)));
     }
 
     #[test]

@@ -11,7 +11,9 @@ use fencedlock_core::{
     api::{self, Drill, WriteBoundary, WriteBoundaryStatus},
     epoch::EpochFloor,
 };
-use fencedlock_rules::{counts_reset::CountsReset, evidence::BoundaryEvidence};
+use fencedlock_rules::{
+    counts_reset::CountsReset, evidence::BoundaryEvidence, recorded_findings::from_status,
+};
 use fencedlock_store::{Backends, Examination, Owner, Recovery, Urgency, proof, proof::OtherGuard};
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
@@ -312,6 +314,15 @@ impl Proofs {
         own.unwrap_or_else(|| {
             read(&ProofEvidence::recorded(boundary, self.backends.has_outdated_proof(boundary)).0)
         })
+    }
+
+    /// The evidence in the boundary's status, if another leader may have found a fault after this process's last attempt.
+    pub(crate) fn foreign_finding(&self, boundary: &WriteBoundary) -> Option<BoundaryEvidence> {
+        let status = boundary.status.as_ref()?;
+        let is_foreign = self.current(boundary, |state| Some(state.has_foreign_finding(status)))?;
+
+        (is_foreign && status.observed_generation == boundary.metadata.generation)
+            .then(|| from_status(status).0)
     }
 
     /// The fence that this process set, unless a proof attempt has read it since.
