@@ -2,12 +2,13 @@
 
 use fencedlock_core::{
     api::{
-        FencedLockStatus, LimitName, OwnerTerm, ReplicationStatus, Standby, StandbyState,
-        WriteBoundary, conditions::reason,
+        FencedLockStatus, Lapse, LimitName, OwnerTerm, ReplicationStatus, Standby, StandbyState,
+        WriteBoundary,
+        conditions::{Truth, find, lock as on_lock, reason},
     },
-    epoch::recorded::GrantState,
+    epoch::{recorded::GrantState, term::LeaseView},
 };
-use fencedlock_rules::conditions::holder_column;
+use fencedlock_rules::conditions::{health, holder_column};
 
 use super::{
     failover::{LockFacts, forget_request, require_recovery},
@@ -56,6 +57,15 @@ pub(super) fn term_from_grant(status: &FencedLockStatus) -> Option<OwnerTerm> {
         ended: None,
         refused: None,
     })
+}
+
+/// The lapse of a status that has no `lapse`: its condition stands unless the Lease was renewed after it became false.
+pub(super) fn lapse_from_condition(status: &FencedLockStatus, lease: &LeaseView) -> Option<Lapse> {
+    let stopped = find(&status.conditions, on_lock::LEASE_RENEWED)
+        .filter(|condition| Truth::of(&condition.status) == Truth::False)?;
+    let since = Some(&stopped.last_transition_time);
+
+    health::lapse(lease).filter(|lapse| lapse.renewed_at.as_ref() < since)
 }
 
 /// Compares a boundary's uid with that of an entry in `status.boundaries`. An entry without one matches any.

@@ -23,6 +23,7 @@ use fencedlock_rules::{
 use super::{epochs::EpochPlan, progress::ActivationPlan};
 use crate::decide::{
     activations::pod_requirements,
+    migrations,
     observed::{BoundaryEntry, BoundaryEntryState, LockSnapshot, holder, lease},
 };
 
@@ -127,10 +128,13 @@ fn health_conditions(
         .collect();
 
     let mut health = health::of_lock(&present);
-    health.extend(
-        lease(observed)
-            .and_then(|lease| health::lease_renewed(lease, has_lapsed, before.lapse.as_ref())),
-    );
+    health.extend(lease(observed).and_then(|lease| {
+        let recorded = before
+            .lapse
+            .clone()
+            .or_else(|| migrations::lapse_from_condition(before, lease));
+        health::lease_renewed(lease, has_lapsed, recorded.as_ref())
+    }));
     health
 }
 
