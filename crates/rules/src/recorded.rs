@@ -81,6 +81,120 @@ pub fn as_of(
             "{MAY_STILL_REFUSE}: a proof behind the recorded status has expired or cannot be read; check that the \
              operator runs"
         );
+        let was_fenced = Withdrawal::undated(reason::PROOF_EXPIRED, &message).fenced(&mut status);
+        status.may_still_refuse |= was_fenced;
+    }
+
+    (status, expired)
+}
+
+/// Whether the proofs behind `status.fenced` are still valid. It also relies on boundaries whose limits are
+/// not accepted, and does not change when an acceptance expires.
+fn has_current_proofs(
+    status: &FencedLockStatus,
+    boundaries: &[WriteBoundary],
+    now: Timestamp,
+) -> bool {
+    status
+        .boundaries
+        .iter()
+        .filter(|entry| entry.type_.is_some())
+        .all(|entry| {
+            let Some(boundary) = boundaries
+                .iter()
+                .find(|boundary| boundary.name_any() == entry.name)
+            else {
+                return status
+                    .proven_at
+                    .as_ref()
+                    .is_some_and(|at| expiry_by_default(at.0, now).is_none());
+            };
+
+            // `Partly` may already account for the expired proof.
+            let is_recorded = status.fenced == Some(Fenced::Partly)
+                && boundary
+                    .status
+                    .as_ref()
+                    .is_some_and(|own| own.reason.as_deref() == Some(reason::PROOF_EXPIRED));
+            is_recorded
+                || expiry(boundary, now)
+                    .is_none_or(|(_, reason, _)| reason != reason::PROOF_EXPIRED)
+        })
+}
+
+/// The reason why a recorded status no longer holds. A withdrawal changes no epoch, grant or fence.
+#[derive(Clone, Copy, Debug)]
+pub struct Withdrawal<'a> {
+    pub reason: &'static str,
+    pub message: &'a str,
+    /// The time of the conditions' transition.
+    pub since: Timestamp,
+}
+
+impl<'a> Withdrawal<'a> {
+    /// A withdrawal whose cause began at an unknown time.
+    pub const fn undated(reason: &'static str, message: &'a str) -> Self {
+        Self {
+            reason,
+            message,
+            since: Timestamp::UNIX_EPOCH,
+        }
+    }
+
+    /// Withdraws every claim that a lock is protected.
+    pub fn lock(self, status: &mut FencedLockStatus) {
+        self.verdict(status, Verdict::Unproven);
+        self.fenced(status);
+        status.proven_at = None;
+
+        for entry in &mut status.boundaries {
+            entry.verdict = entry.verdict.min(Some(BoundaryVerdict::Unproven));
+            entry.contract = None;
+        }
+
+        if let Some((_, all)) = status
+            .boundary_summary
+            .as_ref()
+            .and_then(|summary| summary.split_once('/'))
+        {
+            status.boundary_summary = Some(format!("0/{all}"));
+        }
+    }
+
+    /// Makes a boundary `Unproven`.
+    pub fn boundary(self, status: &mut WriteBoundaryStatus) {
+        status.verdict = Some(BoundaryVerdict::Unproven);
+        status.reason = Some(self.reason.to_owned());
+        status.contract = None;
+        self.condition(&mut status.conditions, on_boundary::PROVEN);
+    }
+
+    /// Sets a recorded condition to `False`.
+    pub fn condition(self, conditions: &mut [Condition], type_: &str) {
+        if let Some(condition) = conditions
+            .iter_mut()
+            .find(|condition| condition.type_ == type_)
+        {
+            Truth::False.as_str().clone_into(&mut condition.status);
+            self.reason.clone_into(&mut condition.reason);
+            self.message.clone_into(&mut condition.message);
+            condition.last_transition_time.0 = self.since;
+        }
+    }
+
+    /// Replaces a lock's verdict if it is a good one.
+    fn verdict(self, status: &mut FencedLockStatus, verdict: Verdict) {
+        if status.verdict >= Some(Verdict::RiskAccepted) {
+            status.verdict = Some(verdict);
+            status.reason = Some(self.reason.to_owned());
+            for type_ in [on_lock::COMPLIANT, on_lock::BOUNDARY_ENFORCED] {
+                self.condition(&mut status.conditions, type_);
+            }
+        }
+    }
+
+    /// Withdraws the claim that former owners are refused. Returns whether the status made it.
+    fn fenced(self, status: &mut FencedLockStatus) -> bool {
         let was_fenced = FencedState::of(status).is_some_and(|state| state != FencedState::NO);
         if was_fenced {
             (status.fenced, status.fenced_as) = FencedState::NO.stored();
@@ -105,8 +219,12 @@ pub fn warnings(status: &FencedLockStatus) -> impl Iterator<Item = &Condition> {
 /// The explanation of one of a lock's conditions. One that fails for the same reason as the verdict may only refer to
 /// the condition `Compliant`, which explains both.
 pub fn explanation<'a>(status: &'a FencedLockStatus, condition: &'a Condition) -> &'a str {
-    let has_own_message = Truth::of(&condition.status) == Truth::True
-        || condition.type_ == on_lock::FENCED && status.may_still_refuse;
+    let may_refer = match condition.type_.as_str() {
+        on_lock::FENCED => !status.may_still_refuse,
+        on_lock::BOUNDARY_REGISTERED | on_lock::BOUNDARY_ENFORCED => true,
+        _ => condition.reason == reason::MALFORMED,
+    };
+    let has_own_message = !may_refer || Truth::of(&condition.status) == Truth::True;
     let compliant = find(&status.conditions, on_lock::COMPLIANT)
         .filter(|compliant| !has_own_message && compliant.reason == condition.reason);
 

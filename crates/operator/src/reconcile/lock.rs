@@ -448,6 +448,8 @@ async fn malformed(
         "reason": reason::MALFORMED,
         "fenced": Fenced::No,
         "fencedAs": null,
+        "mayStillRefuse": null,
+        "lapse": null,
         "validUntil": null,
         "problems": problems::bounded(vec![Problem::new(reason::MALFORMED, &message)], problems::LOCK_BOUNDS),
         "conditions": conditions,

@@ -7,27 +7,35 @@ use std::ops::ControlFlow;
 
 use sqlparser::ast::{Expr, ObjectName, Visit, Visitor};
 
-/// Calls `visit` for each expression, the outer ones first, until it breaks with a text.
-pub(super) fn visit_expressions(
+/// Calls `visit` for each expression, the outer ones first, until it breaks.
+pub(super) fn visit_expressions<B>(
     tree: &impl Visit,
-    mut visit: impl FnMut(&Expr) -> ControlFlow<String>,
-) -> ControlFlow<String> {
-    tree.visit(&mut Callback::Expression(&mut visit))
+    mut visit: impl FnMut(&Expr) -> ControlFlow<B>,
+) -> ControlFlow<B> {
+    let mut found = None;
+    let _ = tree.visit(&mut Callback::Expression(&mut |expression| {
+        visit(expression).map_break(|value| found = Some(value))
+    }));
+    found.map_or(ControlFlow::Continue(()), ControlFlow::Break)
 }
 
-/// Calls `visit` for each name of a table, until it breaks with a text.
-pub(super) fn visit_relations(
+/// Calls `visit` for each name of a table, until it breaks.
+pub(super) fn visit_relations<B>(
     tree: &impl Visit,
-    mut visit: impl FnMut(&ObjectName) -> ControlFlow<String>,
-) -> ControlFlow<String> {
-    tree.visit(&mut Callback::Relation(&mut visit))
+    mut visit: impl FnMut(&ObjectName) -> ControlFlow<B>,
+) -> ControlFlow<B> {
+    let mut found = None;
+    let _ = tree.visit(&mut Callback::Relation(&mut |name| {
+        visit(name).map_break(|value| found = Some(value))
+    }));
+    found.map_or(ControlFlow::Continue(()), ControlFlow::Break)
 }
 
 /// Whether any expression in `tree` satisfies the predicate.
 pub(super) fn any_expression(tree: &impl Visit, predicate: impl Fn(&Expr) -> bool) -> bool {
     let found = visit_expressions(tree, |expression| {
         if predicate(expression) {
-            ControlFlow::Break(String::new())
+            ControlFlow::Break(())
         } else {
             ControlFlow::Continue(())
         }
@@ -37,21 +45,21 @@ pub(super) fn any_expression(tree: &impl Visit, predicate: impl Fn(&Expr) -> boo
 }
 
 enum Callback<'a> {
-    Expression(&'a mut dyn FnMut(&Expr) -> ControlFlow<String>),
-    Relation(&'a mut dyn FnMut(&ObjectName) -> ControlFlow<String>),
+    Expression(&'a mut dyn FnMut(&Expr) -> ControlFlow<()>),
+    Relation(&'a mut dyn FnMut(&ObjectName) -> ControlFlow<()>),
 }
 
 impl Visitor for Callback<'_> {
-    type Break = String;
+    type Break = ();
 
-    fn pre_visit_expr(&mut self, expression: &Expr) -> ControlFlow<String> {
+    fn pre_visit_expr(&mut self, expression: &Expr) -> ControlFlow<()> {
         match self {
             Self::Expression(visit) => visit(expression),
             Self::Relation(_) => ControlFlow::Continue(()),
         }
     }
 
-    fn pre_visit_relation(&mut self, name: &ObjectName) -> ControlFlow<String> {
+    fn pre_visit_relation(&mut self, name: &ObjectName) -> ControlFlow<()> {
         match self {
             Self::Relation(visit) => visit(name),
             Self::Expression(_) => ControlFlow::Continue(()),
