@@ -28,10 +28,9 @@ use super::{
     activations::has_fence_of,
     boundary_snapshot::{BoundarySnapshot, KnownFence},
     events::{self, EventDraft},
-    observing,
+    failover, observing,
     problems::{self, ProblemFacts},
     refusals::Refusals,
-    standbys,
 };
 
 /// The shortest time until a standby is forgotten. It may be overdue until the store answers again.
@@ -128,7 +127,7 @@ fn next_expiry(observed: &BoundarySnapshot<'_>, status: &WriteBoundaryStatus) ->
     let standby_expires = status
         .replication
         .as_ref()
-        .and_then(standbys::next_expiry)
+        .and_then(failover::next_expiry)
         .map(|end| end.max(observed.now + STANDBY_EXPIRY_DELAY));
 
     lockout_ends.into_iter().chain(standby_expires).min()

@@ -225,20 +225,14 @@ mod tests {
 
     #[test]
     fn only_the_first_claim_after_a_reset_causes_a_write() {
-        let reset = CountsReset::of_drill(
-            &serde_json::from_value(
-                json!({"request": "r", "beganAt": EARLY, "tookMicroseconds": 1, "refused": 0}),
-            )
-            .unwrap(),
-        )
-        .unwrap();
+        let reset = format!("0@{EARLY}");
         let later = "2026-12-01T00:10:00Z";
 
         for (recorded, expected) in [(None, true), (Some(EARLY), true), (Some(LATE), false)] {
             let status = json!({"lastClaimAt": recorded});
             let mut boundary = boundary(&status);
             boundary.metadata.annotations =
-                Some([(COUNTS_RESET_ANNOTATION.into(), reset.to_string())].into());
+                Some([(COUNTS_RESET_ANNOTATION.into(), reset.clone())].into());
 
             let next = changed(&status, &json!({"lastClaimAt": later}));
             assert_eq!(

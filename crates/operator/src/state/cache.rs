@@ -158,8 +158,6 @@ impl<K: Summarise> Cache<K> {
     pub(crate) fn start_relist(&self) {
         for entry in self.inner.lock().objects.values_mut() {
             entry.listed = false;
-            // The CRD may have been upgraded, so that it now keeps those fields.
-            entry.derived.written_display = None;
         }
     }
 

@@ -8,7 +8,7 @@ use k8s_openapi::jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::decide::migrations::replication_from_verdict;
+use crate::decide::{migrations::replication_from_verdict, standbys::UNNAMED};
 
 pub(crate) fn boundary(request: Option<&str>, status: &Value) -> WriteBoundary {
     let annotations = request.map(|request| json!({FORGET_STANDBY_ANNOTATION: request}));
