@@ -45,7 +45,7 @@ pub(super) struct FencedAccount {
 }
 
 /// The valid boundaries of type ServiceAccount whose lock has a Lease, by namespace and name.
-pub struct FencedAccounts(pub(super) ByName<FencedAccount>);
+pub(super) struct FencedAccounts(pub(super) ByName<FencedAccount>);
 
 /// A boundary with its lock and account.
 struct AccountDeclaration<'a> {
@@ -55,7 +55,7 @@ struct AccountDeclaration<'a> {
 }
 
 impl FencedAccounts {
-    pub fn new(locks: &Locks, boundaries: &Boundaries, inventory: &Inventory) -> Self {
+    pub(super) fn new(locks: &Locks, boundaries: &Boundaries, inventory: &Inventory) -> Self {
         let specs = boundaries
             .iter()
             .filter_map(|(name, boundary)| Some((name, &boundary.object.as_ref()?.spec)));

@@ -11,7 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::html::{isolated, text};
-use crate::{assess::inventory::is_undeclared, next_step};
+use crate::{inventory::is_undeclared, next_step};
 
 /// Occurrence counts by rule, object and subject. They give each finding an element ID that is stable when
 /// unrelated findings change.

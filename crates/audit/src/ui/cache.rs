@@ -367,7 +367,7 @@ impl ClusterCache {
                 .lock()
                 .declared
                 .values()
-                .for_each(|(entry, _)| reader.record_declaration(entry));
+                .for_each(|entry| reader.record_declaration(entry));
 
             match reader.list_inventory(&ProgressBar::hidden()).await {
                 Ok(undeclared) => {
