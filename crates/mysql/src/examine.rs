@@ -336,7 +336,7 @@ impl Examiner<'_> {
         let unlisted =
             findings
                 .logins
-                .problem("mysql", !spec.shared_tables.is_empty(), &findings.bypasses);
+                .problem("mysql", spec.declared().is_shared(), &findings.bypasses);
 
         examination.findings.extend(findings.bypasses);
         examination
@@ -466,8 +466,8 @@ impl Examiner<'_> {
         };
 
         self.report.findings.add_notes([format!(
-            "the guard is from an earlier release, and starts a transaction's snapshot at its first write, so the \
-             transaction can miss later commits of other writers: {remedy}")]);
+            "the guard is from an earlier release, so the worker libraries cannot take keys, and a transaction's \
+             snapshot starts at its first write and can miss later commits of other writers: {remedy}")]);
         Ok(())
     }
 

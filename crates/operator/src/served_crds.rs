@@ -113,6 +113,10 @@ impl ServedCrds {
                 tracing::warn!(error, "could not read the CustomResourceDefinitions");
                 return;
             }
+            Err(_) if before == CrdState::Unread => {
+                tracing::warn!("timed out reading the CustomResourceDefinitions");
+                return;
+            }
             Ok(_) | Err(_) => return,
         };
         if next == before {

@@ -173,7 +173,7 @@ fn unlisted_logins(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> 
     let condition = find(&status.conditions, on_boundary::WRITERS_LISTED)
         .filter(|condition| condition.status != "True")?;
 
-    // An outdated CRD drops the list, and the condition names only the first logins.
+    // Without a list, the condition says why the logins are not known.
     let Some(UnlistedWriters { count, names, .. }) =
         &input.boundary.status.as_ref()?.unlisted_writers
     else {

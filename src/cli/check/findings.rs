@@ -157,7 +157,7 @@ fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckR
         ),
         None if release.has_ready_pod => (
             CheckOutcome::Unknown,
-            "sends no heartbeat: it is of an earlier version, or lacks a permission".into(),
+            "sends no heartbeat: it may lack a permission".into(),
         ),
         None => (
             CheckOutcome::Fault,
