@@ -6,9 +6,7 @@ use fencedlock_core::{
     api::conditions::{boundary as on_boundary, lock as on},
     epoch::{Epoch, Holder, recorded::GrantState},
 };
-use fencedlock_lab::{
-    Lab, condition, condition_of, epoch, has_condition, is_active, lease::acquired_at,
-};
+use fencedlock_lab::{Lab, condition, epoch, has_condition, is_active, lease::acquired_at};
 use fencedlock_memory::{Behaviour, MemoryBackends};
 use fencedlock_store::Fence;
 use fencedlock_testkit::eventually;

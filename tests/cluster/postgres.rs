@@ -604,18 +604,7 @@ async fn a_declaration_that_a_restore_took_back_counts_again() {
     );
 
     let found = lab.boundaries().get("db").await.unwrap();
-    let access = ConnectionSource::Secret {
-        client: lab.admin.clone(),
-        namespace: lab.namespace.clone(),
-        key: found
-            .spec
-            .postgres
-            .clone()
-            .unwrap()
-            .connection
-            .secret_key_ref,
-        field: "f",
-    };
+    let access = ConnectionSource::of_boundary(&lab.admin, &found).unwrap();
     let uid = found.uid().unwrap();
     let boundary_ref = BoundaryRef {
         namespace: &lab.namespace,

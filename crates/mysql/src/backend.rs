@@ -61,7 +61,7 @@ impl MySql {
     /// Creates the backend. `None` if the boundary has no namespace, name or `spec.mysql`.
     pub fn new(access: ConnectionSource, boundary: &WriteBoundary) -> Option<Self> {
         let WriteBoundary { metadata, spec, .. } = boundary;
-        let access = Connector::from(access).with_spec(spec.connection.as_ref());
+        let access = Connector::from(access);
         let context = Context {
             server: SharedServer::new(
                 &access,

@@ -257,7 +257,7 @@ impl Diagnosis {
         let unlisted =
             results
                 .logins
-                .problem("mysql", !spec.shared_tables.is_empty(), &results.bypasses);
+                .problem("mysql", spec.declared().is_shared(), &results.bypasses);
         let mut findings: Findings = results.bypasses.into_iter().chain(results.limit).collect();
         findings.advise(
             unlisted.filter(|_| template.mode == GuardMode::Observe || !installed.has_guard()),

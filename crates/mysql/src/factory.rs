@@ -27,14 +27,7 @@ pub struct MySqlStore {
 
 impl MySqlStore {
     fn plain_backend(&self, context: &StoreContext, boundary: &WriteBoundary) -> Option<MySql> {
-        let connection = &boundary.spec.mysql.as_ref()?.connection;
-        let field = "spec.mysql.connection.secretKeyRef";
-        let access = ConnectionSource::from_secret(
-            &context.client,
-            &boundary.namespace()?,
-            connection,
-            field,
-        );
+        let access = ConnectionSource::of_boundary(&context.client, boundary)?;
 
         Some(
             MySql::new(access, boundary)?
@@ -67,9 +60,7 @@ impl Store for MySqlStore {
         let namespace = boundary.namespace()?;
         let backend = self.plain_backend(context, boundary)?;
 
-        let store_id = boundary
-            .spec
-            .store_id(&boundary.spec.mysql.as_ref()?.connection);
+        let store_id = boundary.spec.store_id();
         let guard_ids = vec![GuardId::trigger(&trigger_prefix(
             &namespace,
             &boundary.name_any(),

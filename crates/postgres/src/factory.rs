@@ -32,12 +32,8 @@ impl PostgresStore {
         boundary: &WriteBoundary,
     ) -> Option<(ConnectionSource, Arc<Database>)> {
         let namespace = boundary.namespace()?;
-        let connection = &boundary.spec.postgres.as_ref()?.connection;
-        let field = "spec.postgres.connection.secretKeyRef";
-        let access = ConnectionSource::from_secret(&context.client, &namespace, connection, field);
-        let connector = Connector::from(access.clone())
-            .with_spec(boundary.spec.connection.as_ref())
-            .with_logins(&context.logins);
+        let access = ConnectionSource::of_boundary(&context.client, boundary)?;
+        let connector = Connector::from(access.clone()).with_logins(&context.logins);
 
         Some((
             access,
@@ -101,7 +97,7 @@ impl Store for PostgresStore {
         let namespace = boundary.namespace()?;
         let spec = boundary.spec.postgres.clone()?;
         let (_, database) = self.database(context, boundary)?;
-        let store_id = boundary.spec.store_id(&spec.connection);
+        let store_id = boundary.spec.store_id();
         let trigger = trigger(
             &namespace,
             &boundary.name_any(),

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{ConnectionSpec, GuardMode, Problem, RedisBoundary},
+    api::{GuardMode, Problem, RedisBoundary},
     epoch::{Epoch, Holder, password_hash},
     util::text::shorten,
 };
@@ -157,13 +157,6 @@ impl Redis {
             replication: Arc::default(),
             shared: Arc::default(),
         }
-    }
-
-    /// Connects with the boundary's `spec.connection`, if it has one.
-    #[must_use]
-    pub(crate) fn with_connection_spec(mut self, spec: Option<&ConnectionSpec>) -> Self {
-        self.access = self.access.with_spec(spec);
-        self
     }
 
     /// Shares polls and replies with the operator's other backends.

@@ -29,9 +29,7 @@ impl Store for RedisStore {
     ) -> Option<Arc<dyn Backend>> {
         let namespace = boundary.namespace()?;
         let spec = boundary.spec.redis.clone()?;
-        let field = "spec.redis.connection.secretKeyRef";
-        let access =
-            ConnectionSource::from_secret(&context.client, &namespace, &spec.connection, field);
+        let access = ConnectionSource::of_boundary(&context.client, boundary)?;
 
         let boundary_ref = RedisBoundaryRef {
             namespace,
@@ -41,7 +39,6 @@ impl Store for RedisStore {
         };
 
         let redis = Redis::new(access, boundary_ref, spec, boundary.spec.mode_or_default())
-            .with_connection_spec(boundary.spec.connection.as_ref())
             .with_grant_checks(&context.client);
         Some(Arc::new(redis.with_shared_state(&self.shared)))
     }

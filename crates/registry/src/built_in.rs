@@ -10,7 +10,7 @@ use fencedlock_store::{
     access::LoginCache, scheduler::Schedulers,
 };
 use futures::{FutureExt, future};
-use kube::{Client, ResourceExt};
+use kube::Client;
 
 use super::stores::{STORES, Stores};
 
@@ -148,13 +148,8 @@ impl BuiltInBackends {
 
     /// The connection settings of an external receiver's ledger. `None` if it has no ledger.
     pub fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {
-        let ledger = boundary.spec.ledger()?;
-        Some(ConnectionSource::from_secret(
-            &self.context.client,
-            &boundary.namespace()?,
-            &ledger.connection,
-            "spec.external.ledger.connection.secretKeyRef",
-        ))
+        boundary.spec.ledger()?;
+        ConnectionSource::of_boundary(&self.context.client, boundary)
     }
 }
 

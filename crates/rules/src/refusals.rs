@@ -140,7 +140,7 @@ pub fn lockout(
     let until = end_of(group).filter(|end| *end > now)?;
 
     let field = tables.field;
-    let is_shared = !tables.shared.is_empty();
+    let is_shared = tables.is_shared();
     let other_writers = if is_shared {
         format!("add its login to {field}.sharedWith")
     } else {

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_core::api::{Connection, ConnectionSpec, FencedLock, SecretKeyRef, WriteBoundary};
+use fencedlock_core::api::{ConnectionSpec, DeclaredConnection, FencedLock, WriteBoundary};
 use fencedlock_rules::SetupFault;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
@@ -22,19 +22,17 @@ use super::{
 /// The timeout for reads from the API server.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The source of a server's connection URL.
+/// The source of the settings for a connection to a server.
 #[derive(Clone)]
 pub enum ConnectionSource {
-    /// A Secret. It is read on each use, so a rotated password applies immediately.
+    /// Secrets. They are read on each use, so a rotated password applies immediately.
     Secret {
-        /// The client that reads the Secret.
+        /// The client that reads the Secrets.
         client: Client,
         /// The namespace of the boundary.
         namespace: String,
-        /// The Secret and its key.
-        key: SecretKeyRef,
-        /// The spec field that references the Secret.
-        field: &'static str,
+        /// The Secrets and their keys.
+        connection: DeclaredConnection,
     },
     /// A URL given directly, with optional CA certificates. Used by the CLI and tests.
     Given {
@@ -46,20 +44,13 @@ pub enum ConnectionSource {
 }
 
 impl ConnectionSource {
-    /// The settings for a server whose URL is in a Secret in the boundary's namespace.
-    pub fn from_secret(
-        client: &Client,
-        namespace: &str,
-        connection: &Connection,
-        field: &'static str,
-    ) -> Self {
-        let key = connection.secret_key_ref.clone();
-        Self::Secret {
+    /// The source that a boundary declares. `None` if it declares no connection.
+    pub fn of_boundary(client: &Client, boundary: &WriteBoundary) -> Option<Self> {
+        Some(Self::Secret {
             client: client.clone(),
-            namespace: namespace.to_owned(),
-            key,
-            field,
-        }
+            namespace: boundary.metadata.namespace.clone()?,
+            connection: boundary.spec.declared_connection()?,
+        })
     }
 }
 
@@ -70,12 +61,11 @@ impl std::fmt::Debug for ConnectionSource {
     }
 }
 
-/// A [`ConnectionSource`], and the `spec.connection` that replaces its reference to a URL. It is a separate type
-/// because the enum is released API, and cannot get another field.
+/// Resolves a [`ConnectionSource`], and remembers its last login.
 #[derive(Clone, Debug)]
 pub struct Connector {
     source: ConnectionSource,
-    spec: Option<Box<ConnectionSpec>>,
+
     last_login: Option<Arc<LastLogin>>,
     /// Whether the last login replaces Secrets that cannot be used.
     is_for_opening: bool,
@@ -114,7 +104,7 @@ impl From<ConnectionSource> for Connector {
     fn from(source: ConnectionSource) -> Self {
         Self {
             source,
-            spec: None,
+
             last_login: None,
             is_for_opening: false,
         }
@@ -126,9 +116,11 @@ impl Hash for Connector {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.is_for_opening.hash(state);
         match &self.source {
-            ConnectionSource::Secret { namespace, key, .. } => {
-                (namespace, key, &self.spec).hash(state);
-            }
+            ConnectionSource::Secret {
+                namespace,
+                connection,
+                ..
+            } => (namespace, connection).hash(state),
             ConnectionSource::Given { url, authorities } => (url, authorities).hash(state),
         }
     }
@@ -150,16 +142,7 @@ impl<V> PerConnector<V> {
 }
 
 impl Connector {
-    /// Applies a boundary's `spec.connection`, if it has one.
-    #[must_use]
-    pub fn with_spec(self, spec: Option<&ConnectionSpec>) -> Self {
-        Self {
-            spec: spec.cloned().map(Box::new),
-            ..self
-        }
-    }
-
-    /// Remembers each login in `logins`. Must follow [`Self::with_spec`].
+    /// Remembers each login in `logins`.
     #[must_use]
     pub fn with_logins(self, logins: &LoginCache) -> Self {
         let last_login = Some(logins.last.get(&self, Arc::default));
@@ -280,28 +263,23 @@ impl Connector {
         &self,
         channel_binding: ChannelBinding,
     ) -> Result<ResolvedConnection, StoreError> {
-        match (&self.source, &self.spec) {
-            (ConnectionSource::Given { url, authorities }, _) => {
+        match &self.source {
+            ConnectionSource::Given { url, authorities } => {
                 Ok(ResolvedConnection::from_given(url, authorities.clone()))
             }
-            (
-                ConnectionSource::Secret {
-                    client,
-                    namespace,
-                    key,
-                    field,
-                },
-                None,
-            ) => {
+            ConnectionSource::Secret {
+                client,
+                namespace,
+                connection: DeclaredConnection::Url { key, field },
+            } => {
                 let secret = read_secret(client, namespace, &key.name, field).await?;
                 ResolvedConnection::from_url_key(&secret, &key.key, field)
             }
-            (
-                ConnectionSource::Secret {
-                    client, namespace, ..
-                },
-                Some(spec),
-            ) => {
+            ConnectionSource::Secret {
+                client,
+                namespace,
+                connection: DeclaredConnection::Settings(spec),
+            } => {
                 let secrets = read_referenced(client, namespace, spec).await?;
                 ResolvedConnection::from_spec(spec, namespace, &secrets, channel_binding)
             }

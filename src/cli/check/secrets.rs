@@ -108,8 +108,7 @@ impl Secrets<'_> {
         first: &WriteBoundarySpec,
         second: &WriteBoundarySpec,
     ) -> bool {
-        let store_id =
-            |spec: &WriteBoundarySpec| Some(spec.store_id(spec.sql_tables()?.connection));
+        let store_id = |spec: &WriteBoundarySpec| spec.sql_tables().map(|_| spec.store_id());
         if store_id(first) == store_id(second) {
             return true;
         }

@@ -64,6 +64,7 @@ impl Stores<'_> {
         let mut omitted = Omissions::default();
 
         let names = secret_names(&boundary.spec);
+        let names: Vec<_> = names.iter().map(String::as_str).collect();
         self.test_secret_access(&names, &mut reading, &mut omitted)
             .await;
 

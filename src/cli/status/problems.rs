@@ -16,7 +16,6 @@ use fencedlock_rules::{
     fenced::admits_stale_writes,
     problems, readiness,
     readiness::{Readiness, ReadinessInput},
-    recorded,
 };
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;

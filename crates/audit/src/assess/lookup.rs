@@ -153,7 +153,7 @@ impl<'a> DeclarationIndex<'a> {
                 .find_map(|target| of_other_lock(self.first_on_target.get(&target)?));
         };
 
-        let database = boundary.spec.store_id(sql.connection);
+        let database = boundary.spec.store_id();
         self.first_on_target
             .range((&**namespace, (database.clone(), ["", ""]))..)
             .take_while(|((other, (store, _)), _)| *other == &**namespace && *store == database)

@@ -22,12 +22,9 @@ pub(super) fn predict<'a>(
         return evaluation;
     };
 
-    let database = spec.store_id(sql.connection);
+    let database = spec.store_id();
     let has_same_database = |other: &WriteBoundarySpec| {
-        lock.is_keyed_at(other)
-            && other
-                .sql_tables()
-                .is_some_and(|sql| other.store_id(sql.connection) == database)
+        lock.is_keyed_at(other) && other.sql_tables().is_some() && other.store_id() == database
     };
     if lock.is_keyed_at(spec)
         && let Some((other, _)) = earlier.find(|(_, other)| has_same_database(other))

@@ -1,5 +1,10 @@
 //! `spec.connection`: the operator's connection to a server, assembled from Secrets of any shape.
 
+use std::{
+    hash::{Hash, Hasher},
+    mem,
+};
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -105,10 +110,45 @@ pub enum TlsMode {
     VerifyFull,
 }
 
+/// How the operator connects for a boundary, whichever of the two spellings the spec has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DeclaredConnection {
+    /// A URL in a Secret, from the `connection` of the boundary's own section.
+    Url {
+        /// The Secret and its key.
+        key: SecretKeyRef,
+        /// The path of the field that references the Secret.
+        field: &'static str,
+    },
+    /// `spec.connection`.
+    Settings(Box<ConnectionSpec>),
+}
+
+/// Connections that read the same Secrets in the same way have equal hashes, whichever field declares them.
+impl Hash for DeclaredConnection {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        mem::discriminant(self).hash(state);
+        match self {
+            Self::Url { key, .. } => key.hash(state),
+            Self::Settings(settings) => settings.hash(state),
+        }
+    }
+}
+
+impl DeclaredConnection {
+    /// Equal for connections in one namespace that certainly lead to the same store.
+    pub fn store_id(&self) -> String {
+        match self {
+            Self::Url { key, .. } => format!("{}\0{}", key.name, key.key),
+            Self::Settings(settings) => settings.store_id(),
+        }
+    }
+}
+
 impl ConnectionSpec {
     /// Equal for connections in one namespace that certainly lead to the same database. It includes the user,
     /// whose name is the default database.
-    pub fn store_id(&self) -> String {
+    fn store_id(&self) -> String {
         let port = self.port.map(|port| port.to_string());
         let parts = [
             &self.url_key,

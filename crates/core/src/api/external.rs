@@ -56,11 +56,8 @@ pub struct IdempotencyKey {
 #[serde(rename_all = "camelCase")]
 pub struct Ledger {
     /// The URL of the operator's connection to the ledger's database. Set either this or `spec.connection`.
-    #[serde(
-        default = "Connection::unset",
-        skip_serializing_if = "Connection::is_unset"
-    )]
-    pub connection: Connection,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connection: Option<Connection>,
     /// The table's schema.
     #[schemars(length(min = 1, max = 63))]
     pub schema: String,

@@ -34,7 +34,7 @@ pub use boundary_status::{
     ObservedWriter, ProbeOutcome, ProbeResult, Proof, RefusedWrites, UnlistedWriters,
     WriteBoundaryStatus,
 };
-pub use connection::{ConnectionSpec, ConnectionTls, TlsMode};
+pub use connection::{ConnectionSpec, ConnectionTls, DeclaredConnection, TlsMode};
 pub use coverage::{Coverage, HarmlessWrite, NameList};
 pub use deletion_policy::DeletionPolicy;
 pub use duration::{DurationError, ShortDuration};
@@ -54,7 +54,7 @@ pub use mysql::MySqlBoundary;
 pub use names::{GROUP, MAX_BOUNDARIES, OPERATOR_ELECTION_LABEL, VERSION};
 pub use postgres::{
     CheckedTransactions, ConditionalUpdate, Connection, ExemptFunction, ExemptRole, Parameters,
-    PostgresBoundary, PostgresTable, SecretKeyRef, SharedTable, SqlTables,
+    PostgresBoundary, PostgresTable, SecretKeyRef, SharedTable, SqlTables, TableEntry,
 };
 pub use problem::{Fix, Problem, REASON_TO_WRITE};
 pub use redis::{ExemptUser, RedisBoundary, RedisSentinel};

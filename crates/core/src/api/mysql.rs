@@ -15,11 +15,8 @@ use super::{
 pub struct MySqlBoundary {
     /// The operator's connection to the primary: a `mysql://` URL with a dedicated user. Set either this or
     /// `spec.connection`.
-    #[serde(
-        default = "Connection::unset",
-        skip_serializing_if = "Connection::is_unset"
-    )]
-    pub connection: Connection,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connection: Option<Connection>,
     /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
     /// neither with `transactions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -62,7 +59,7 @@ impl MySqlBoundary {
     pub fn declared(&self) -> SqlTables<'_> {
         SqlTables {
             field: "spec.mysql",
-            connection: &self.connection,
+
             exclusive: &self.tables,
             shared: &self.shared_tables,
             shared_with: &self.shared_with,

@@ -10,11 +10,8 @@ use super::duration::ShortDuration;
 #[serde(rename_all = "camelCase")]
 pub struct PostgresBoundary {
     /// The URL of the operator's connection to the database. Set either this or `spec.connection`.
-    #[serde(
-        default = "Connection::unset",
-        skip_serializing_if = "Connection::is_unset"
-    )]
-    pub connection: Connection,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connection: Option<Connection>,
     /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
     /// neither with `transactions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -72,7 +69,7 @@ impl PostgresBoundary {
     pub fn declared(&self) -> SqlTables<'_> {
         SqlTables {
             field: "spec.postgres",
-            connection: &self.connection,
+
             exclusive: &self.tables,
             shared: &self.shared_tables,
             shared_with: &self.shared_with,
@@ -92,8 +89,7 @@ pub struct CheckedTransactions {}
 pub struct SqlTables<'a> {
     /// The path of the fields in a WriteBoundary.
     pub field: &'static str,
-    /// The reference to the operator's URL.
-    pub connection: &'a Connection,
+
     /// The tables that only the lock's owner writes.
     pub exclusive: &'a [PostgresTable],
     /// The tables that others write too.
@@ -108,18 +104,50 @@ pub struct SqlTables<'a> {
     pub is_conditional: bool,
 }
 
+/// An entry of `tables` or of `sharedTables`.
+#[derive(Clone, Copy, Debug)]
+pub struct TableEntry<'a> {
+    /// The schema name.
+    pub schema: &'a str,
+    /// The table name, or `*` in a wildcard.
+    pub name: &'a str,
+    /// Whether the entry stands for all tables of the schema but those in `except`.
+    pub is_wildcard: bool,
+    /// The tables that a wildcard leaves unguarded.
+    pub except: &'a [String],
+    /// The column that holds each row's key.
+    pub key_column: Option<&'a str>,
+}
+
 impl<'a> SqlTables<'a> {
-    /// The schema and name of each entry of `tables` and `sharedTables`. A wildcard has the name `*`.
+    /// The entries of `tables` and `sharedTables`, in one form.
+    pub fn entries(self) -> impl Iterator<Item = TableEntry<'a>> {
+        let exclusive = self.exclusive.iter().map(|table| TableEntry {
+            schema: &table.schema,
+            name: &table.name,
+            is_wildcard: false,
+            except: &[],
+            key_column: None,
+        });
+        let shared = self.shared.iter().map(|table| TableEntry {
+            schema: &table.schema,
+            name: &table.name,
+            is_wildcard: table.is_wildcard(),
+            except: &table.except,
+            key_column: table.key_column.as_deref(),
+        });
+
+        exclusive.chain(shared)
+    }
+
+    /// The schema and name of each entry. A wildcard has the name `*`.
     pub fn names(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let exclusive = self
-            .exclusive
-            .iter()
-            .map(|table| (&*table.schema, &*table.name));
-        exclusive.chain(
-            self.shared
-                .iter()
-                .map(|table| (&*table.schema, &*table.name)),
-        )
+        self.entries().map(|entry| (entry.schema, entry.name))
+    }
+
+    /// Whether others may write the tables too.
+    pub const fn is_shared(self) -> bool {
+        !self.shared.is_empty()
     }
 
     /// Whether the boundary lists a table. Only a boundary with `transactions` may list none.
@@ -129,12 +157,11 @@ impl<'a> SqlTables<'a> {
 
     /// Whether the boundary declares this table, by name or by a wildcard.
     pub fn includes(self, schema: &str, name: &str) -> bool {
-        let by_wildcard = |table: &SharedTable| {
-            table.is_wildcard()
-                && table.schema == schema
-                && !table.except.iter().any(|except| except == name)
-        };
-        self.names().any(|table| table == (schema, name)) || self.shared.iter().any(by_wildcard)
+        self.entries().any(|entry| {
+            let by_wildcard =
+                entry.is_wildcard && !entry.except.iter().any(|except| except == name);
+            entry.schema == schema && (entry.name == name || by_wildcard)
+        })
     }
 }
 
@@ -145,23 +172,6 @@ pub struct Connection {
     /// The key of a Secret in this namespace that holds a connection URL. It is read on demand, and never
     /// watched or displayed.
     pub secret_key_ref: SecretKeyRef,
-}
-
-impl Connection {
-    /// The placeholder for an absent `connection` field, whose released type is not an `Option`.
-    pub(super) const fn unset() -> Self {
-        Self {
-            secret_key_ref: SecretKeyRef {
-                name: String::new(),
-                key: String::new(),
-            },
-        }
-    }
-
-    /// Whether the field is absent, because the boundary has `spec.connection` instead.
-    pub fn is_unset(&self) -> bool {
-        *self == Self::unset()
-    }
 }
 
 /// A key of a Secret in the same namespace.

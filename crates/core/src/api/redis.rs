@@ -11,11 +11,8 @@ use super::postgres::Connection;
 pub struct RedisBoundary {
     /// The operator's connection to the primary: a `redis://` or `rediss://` URL with a dedicated user. Set
     /// either this or `spec.connection`.
-    #[serde(
-        default = "Connection::unset",
-        skip_serializing_if = "Connection::is_unset"
-    )]
-    pub connection: Connection,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connection: Option<Connection>,
     /// Enables discovery of the primary through Sentinel. The connection URL must then point to a Sentinel. By
     /// default, it points to the primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]

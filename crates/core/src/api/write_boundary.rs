@@ -18,7 +18,7 @@ use super::{
     guard_mode::GuardMode,
     kubernetes::KubernetesBoundary,
     mysql::MySqlBoundary,
-    postgres::{Connection, PostgresBoundary},
+    postgres::PostgresBoundary,
     redis::RedisBoundary,
     service_account::ServiceAccountBoundary,
 };
@@ -164,18 +164,6 @@ pub struct WriteBoundarySpec {
     pub accept_side_effects: Vec<String>,
 }
 
-impl WriteBoundarySpec {
-    /// Equal for boundaries in one namespace that certainly connect to the same database. `url` is the
-    /// `connection` of the boundary's type.
-    pub fn store_id(&self, url: &Connection) -> String {
-        let url = &url.secret_key_ref;
-        self.connection.as_ref().map_or_else(
-            || format!("{}\0{}", url.name, url.key),
-            ConnectionSpec::store_id,
-        )
-    }
-}
-
 /// The lock that a boundary belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LockRef {
@@ -275,7 +263,7 @@ mod tests {
     /// A guard in one database must not count as coverage for a table of the same name in another.
     #[test]
     fn one_secret_can_lead_to_different_stores() {
-        let id = |connection: &Value| with_connection(connection).store_id(&Connection::unset());
+        let id = |connection: &Value| with_connection(connection).store_id();
         let base = json!({"secretName": "db", "host": "a"});
         let with = |field: &str, value: Value| {
             let mut connection = base.clone();
@@ -297,15 +285,16 @@ mod tests {
         }
         assert_ne!(with("port", json!(1)), id(&base));
         assert_eq!(with("tls", json!({"mode": "Require"})), id(&base));
-        let url =
+
+        let mut with_url = with_connection(&Value::Null);
+        with_url.postgres.as_mut().unwrap().connection =
             serde_json::from_value(json!({"secretKeyRef": {"name": "db", "key": "url"}})).unwrap();
         assert_eq!(
-            with_connection(&Value::Null).store_id(&url),
+            with_url.store_id(),
             id(&json!({"secretName": "db", "urlKey": "url"}))
         );
     }
 
-    /// Earlier operators require that field, so they reject the boundary instead of ignoring its TLS settings.
     #[test]
     fn an_absent_url_reference_stays_absent() {
         let spec = with_connection(&json!({"secretName": "db", "host": "a"}));

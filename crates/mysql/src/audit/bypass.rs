@@ -210,7 +210,7 @@ impl<'a> CatalogueFacts<'a> {
         let logins = refused_logins(self.spec, self.privileges, &self.operator, &self.tables);
         let note = logins
             .note("spec.mysql.sharedWith")
-            .filter(|_| !self.spec.shared_tables.is_empty());
+            .filter(|_| self.spec.declared().is_shared());
 
         AuditResults {
             // No privilege is revoked: the user may be another lock's operator, whose triggers need it.

@@ -251,7 +251,7 @@ impl Template {
             mode,
             has_transactions: spec.transactions.is_some(),
             has_tables: spec.declared().has_tables(),
-            is_shared: !spec.shared_tables.is_empty(),
+            is_shared: spec.declared().is_shared(),
             shared_with: sorted(&spec.shared_with),
             writers: sorted(&spec.writer_users),
             ..self

@@ -18,9 +18,7 @@ pub(crate) fn enforces(spec: &WriteBoundarySpec) -> bool {
 
 /// A key that is equal for boundaries of one namespace whose guards are certainly in the same store.
 pub(crate) fn store_of(spec: &WriteBoundarySpec) -> String {
-    let database = spec
-        .sql_tables()
-        .map(|tables| spec.store_id(tables.connection));
+    let database = spec.sql_tables().map(|_| spec.store_id());
     let account = spec.fenced_account().map(str::to_owned);
     format!(
         "{}\0{}",

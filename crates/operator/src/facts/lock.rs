@@ -20,7 +20,6 @@ use crate::{
     objects::key::{ObjectKey, key_of},
     shard::Shard,
     state::schema_errors,
-    state::watch_health::WatchError,
 };
 
 /// Reads the lock from the API server. Returns `None` if it was deleted.

@@ -69,10 +69,7 @@ async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading
 
 /// Compares a boundary with those whose guards the last proof found on its tables.
 fn shared_writer(shard: &Shard, boundary: &WriteBoundary) -> Option<SharedWriter> {
-    let own = boundary
-        .spec
-        .sql_tables()
-        .filter(|sql| !sql.shared.is_empty())?;
+    let own = boundary.spec.sql_tables().filter(|sql| sql.is_shared())?;
     let is_own = |table: &String| {
         let table = table.replace(['"', '`'], "");
         table

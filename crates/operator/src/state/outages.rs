@@ -29,17 +29,12 @@ impl StoreId {
     /// The store of a boundary or of its ledger. `None` if that is the API server.
     pub(crate) fn of(boundary: &WriteBoundary) -> Option<Self> {
         let spec = &boundary.spec;
-        let url = spec
-            .url_key()
-            .or_else(|| Some(&spec.ledger()?.connection.secret_key_ref));
-        (url.is_some() || spec.connection.is_some()).then(|| {
-            Self(fingerprint((
-                &boundary.metadata.namespace,
-                spec.type_,
-                url,
-                &spec.connection,
-            )))
-        })
+        let connection = spec.declared_connection()?;
+        Some(Self(fingerprint((
+            &boundary.metadata.namespace,
+            spec.type_,
+            connection,
+        ))))
     }
 }
 

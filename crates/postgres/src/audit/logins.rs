@@ -59,7 +59,7 @@ pub(crate) async fn note(
     spec: &PostgresBoundary,
     installed: &InstalledGuard,
 ) -> Result<Option<String>, StoreError> {
-    if mode == GuardMode::Observe || spec.shared_tables.is_empty() {
+    if mode == GuardMode::Observe || !spec.declared().is_shared() {
         return Ok(None);
     }
     Ok(read(session, spec, installed)

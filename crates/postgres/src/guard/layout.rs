@@ -49,23 +49,18 @@ pub(crate) const HAS_CLAIM: &str = "(current_setting('fencedlock.claim'::text, t
 
 impl Layout {
     pub(crate) fn new(spec: &PostgresBoundary) -> Self {
-        let exclusive = spec.tables.iter().map(|table| DeclaredTable {
-            schema: table.schema.clone(),
-            name: table.name.clone(),
-            ..DeclaredTable::default()
-        });
-        let shared = spec.shared_tables.iter().map(|table| DeclaredTable {
-            schema: table.schema.clone(),
-            name: table.name.clone(),
-            is_wildcard: table.is_wildcard(),
-            except: table.except.clone(),
-            key_column: table.key_column.clone(),
+        let declared = spec.declared();
+        let tables = declared.entries().map(|entry| DeclaredTable {
+            schema: entry.schema.to_owned(),
+            name: entry.name.to_owned(),
+            is_wildcard: entry.is_wildcard,
+            except: entry.except.to_vec(),
+            key_column: entry.key_column.map(str::to_owned),
         });
 
-        let is_shared = !spec.shared_tables.is_empty();
-        let has_tables = spec.declared().has_tables();
+        let (is_shared, has_tables) = (declared.is_shared(), declared.has_tables());
         Self {
-            tables: exclusive.chain(shared).collect(),
+            tables: tables.collect(),
             checks: match (has_tables, &spec.transactions) {
                 (true, None) => Checks::Triggers,
                 (true, Some(_)) => Checks::Both,

@@ -90,11 +90,7 @@ pub fn count(
         &spec.lock_ref.name,
     );
 
-    let database = Database::new(
-        Connector::from(access).with_spec(spec.connection.as_ref()),
-        &namespace,
-        schedulers,
-    );
+    let database = Database::new(Connector::from(access), &namespace, schedulers);
     let overdue_after = unknown_after(ledger);
 
     Some(Box::pin(async move {

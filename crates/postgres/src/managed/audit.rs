@@ -75,7 +75,7 @@ impl GuardAudit {
 
     /// The bypasses, and the advice on logins and exemptions.
     pub(super) fn results(&self, spec: &PostgresBoundary) -> impl Iterator<Item = Finding> {
-        let is_shared = !spec.shared_tables.is_empty();
+        let is_shared = spec.declared().is_shared();
         let unlisted = self
             .logins
             .as_ref()

@@ -118,7 +118,7 @@ impl Postgres {
             let logins = logins::read(session, spec, installed).await?;
             findings.extend(
                 logins
-                    .problem("postgres", !spec.shared_tables.is_empty(), &audit.bypasses)
+                    .problem("postgres", spec.declared().is_shared(), &audit.bypasses)
                     .map(Finding::from),
             );
         }

@@ -47,7 +47,7 @@ impl GuardId {
 pub fn declared_ids(namespace: &str, boundary: &str, spec: &WriteBoundarySpec) -> Vec<GuardId> {
     let mut ids = Vec::new();
     if let Some(sql) = spec.sql_tables() {
-        let store_id = spec.store_id(sql.connection);
+        let store_id = spec.store_id();
         ids.extend(
             sql.names()
                 .map(|(schema, name)| GuardId::table(namespace, &store_id, schema, name)),

@@ -321,7 +321,7 @@ fn table_coverage(spec: &WriteBoundarySpec, trigger: Option<&Guard>) -> Coverage
         parents: Vec::new(),
         guard_plan: None,
         guard_ids: vec![
-            GuardId::table("shop", &spec.store_id(&postgres.connection), "public", "x"),
+            GuardId::table("shop", &spec.store_id(), "public", "x"),
             GuardId::trigger("t"),
         ],
     };

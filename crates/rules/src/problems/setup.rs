@@ -28,7 +28,7 @@ pub(super) fn problem(
         _ => boundary
             .spec
             .url_key()
-            .and_then(|url| store_url(url, &namespace, fault != SetupFault::SecretMissing)),
+            .and_then(|url| store_url(&url, &namespace, fault != SetupFault::SecretMissing)),
     };
 
     let next_step = match fault {
@@ -56,13 +56,9 @@ pub(super) fn problem(
 }
 
 /// The Secrets of the connection, beginning with that of the login.
-pub fn secret_names(spec: &WriteBoundarySpec) -> Vec<&str> {
+pub fn secret_names(spec: &WriteBoundarySpec) -> Vec<String> {
     let Some(connection) = &spec.connection else {
-        return spec
-            .url_key()
-            .map(|url| url.name.as_str())
-            .into_iter()
-            .collect();
+        return spec.url_key().map(|url| url.name).into_iter().collect();
     };
 
     let tls = connection.tls.iter();
@@ -73,14 +69,14 @@ pub fn secret_names(spec: &WriteBoundarySpec) -> Vec<&str> {
     let mut names = vec![connection.secret_name.as_str()];
     names.extend(authorities.chain(tls.filter_map(|tls| tls.client_secret_name.as_deref())));
     names.dedup();
-    names
+    names.into_iter().map(str::to_owned).collect()
 }
 
 /// Lets the operator read these Secrets, and no others.
 fn grant_access(
     boundary: &WriteBoundary,
     namespace: &str,
-    secrets: &[&str],
+    secrets: &[String],
     operator: &str,
 ) -> Option<Fix> {
     let boundary = shorten(boundary.metadata.name.as_deref()?, 200);

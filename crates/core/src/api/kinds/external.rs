@@ -33,9 +33,9 @@ impl Section for ExternalBoundary {
         Protected::Receiver(self)
     }
 
-    fn url(&self) -> Option<&Connection> {
-        // A ledger's URL leads to its own database, not to the receiver.
-        None
+    fn url(&self) -> Option<(&Connection, &'static str)> {
+        let url = self.ledger.as_ref()?.connection.as_ref()?;
+        Some((url, "spec.external.ledger.connection.secretKeyRef"))
     }
 
     fn targets(&self, _: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {

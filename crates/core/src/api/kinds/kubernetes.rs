@@ -63,7 +63,7 @@ impl Section for KubernetesBoundary {
         Protected::Objects(self)
     }
 
-    fn url(&self) -> Option<&Connection> {
+    fn url(&self) -> Option<(&Connection, &'static str)> {
         None
     }
 

@@ -32,8 +32,11 @@ impl Section for MySqlBoundary {
         Protected::Tables(self.declared())
     }
 
-    fn url(&self) -> Option<&Connection> {
-        Some(&self.connection)
+    fn url(&self) -> Option<(&Connection, &'static str)> {
+        Some((
+            self.connection.as_ref()?,
+            "spec.mysql.connection.secretKeyRef",
+        ))
     }
 
     fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {

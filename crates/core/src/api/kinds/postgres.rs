@@ -50,8 +50,11 @@ impl Section for PostgresBoundary {
         Protected::Tables(self.declared())
     }
 
-    fn url(&self) -> Option<&Connection> {
-        Some(&self.connection)
+    fn url(&self) -> Option<(&Connection, &'static str)> {
+        Some((
+            self.connection.as_ref()?,
+            "spec.postgres.connection.secretKeyRef",
+        ))
     }
 
     fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {

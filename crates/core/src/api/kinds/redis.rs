@@ -47,14 +47,17 @@ impl Section for RedisBoundary {
         Protected::Keys
     }
 
-    fn url(&self) -> Option<&Connection> {
-        Some(&self.connection)
+    fn url(&self) -> Option<(&Connection, &'static str)> {
+        Some((
+            self.connection.as_ref()?,
+            "spec.redis.connection.secretKeyRef",
+        ))
     }
 
     fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         self.keys
             .iter()
-            .map(|keys| (spec.store_id(&self.connection), ["keys", &**keys]))
+            .map(|keys| (spec.store_id(), ["keys", &**keys]))
             .collect()
     }
 

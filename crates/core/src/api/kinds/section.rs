@@ -32,8 +32,8 @@ pub(super) trait Section {
     /// What the boundary protects.
     fn protected(&self) -> Protected<'_>;
 
-    /// The section's own reference to the store's URL.
-    fn url(&self) -> Option<&Connection>;
+    /// The section's own reference to the URL of its store or ledger, with the path of that field.
+    fn url(&self) -> Option<(&Connection, &'static str)>;
 
     /// The targets that no other lock may guard. `spec` contains this section.
     fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>>;

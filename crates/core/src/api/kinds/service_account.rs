@@ -46,7 +46,7 @@ impl Section for ServiceAccountBoundary {
         Protected::Account(self)
     }
 
-    fn url(&self) -> Option<&Connection> {
+    fn url(&self) -> Option<(&Connection, &'static str)> {
         None
     }
 

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::api::{
     boundary_status::Contract,
+    connection::DeclaredConnection,
     external::{ExternalBoundary, Ledger, ReceiverCheck},
     guard_mode::GuardMode,
     kubernetes::{ClaimKind, KubernetesBoundary, Reacquire},
@@ -148,13 +149,33 @@ impl WriteBoundarySpec {
         self.declares(|kind| kind.observation == observation)
     }
 
-    /// The Secret and key with the store's URL. `None` with `spec.connection`, whose Secrets others maintain.
-    pub fn url_key(&self) -> Option<&SecretKeyRef> {
-        let url = sql_section(self)
+    /// The connection to the boundary's store or ledger. `None` if its store is the API server.
+    pub fn declared_connection(&self) -> Option<DeclaredConnection> {
+        if let Some(settings) = &self.connection {
+            return Some(DeclaredConnection::Settings(Box::new(settings.clone())));
+        }
+
+        let (url, field) = sql_section(self)
             .into_iter()
             .chain(sections(self))
             .find_map(Section::url)?;
-        self.connection.is_none().then_some(&url.secret_key_ref)
+        let key = url.secret_key_ref.clone();
+        Some(DeclaredConnection::Url { key, field })
+    }
+
+    /// Equal for boundaries in one namespace that certainly connect to the same store.
+    pub fn store_id(&self) -> String {
+        self.declared_connection()
+            .map_or_else(String::new, |connection| connection.store_id())
+    }
+
+    /// The Secret and key with the store's URL. `None` with `spec.connection`, whose Secrets others maintain, and for
+    /// a ledger, whose URL does not lead to the receiver.
+    pub fn url_key(&self) -> Option<SecretKeyRef> {
+        match self.declared_connection()? {
+            DeclaredConnection::Url { key, .. } if self.ledger().is_none() => Some(key),
+            _ => None,
+        }
     }
 
     /// The declared targets, as `status.coverage.guarded` lists them.

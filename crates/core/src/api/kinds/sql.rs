@@ -21,12 +21,7 @@ pub(super) fn targets<'a>(
 ) -> Vec<ExclusiveTarget<'a>> {
     let tables = sql.exclusive.iter();
     tables
-        .map(|table| {
-            (
-                spec.store_id(sql.connection),
-                [&*table.schema, &*table.name],
-            )
-        })
+        .map(|table| (spec.store_id(), [&*table.schema, &*table.name]))
         .collect()
 }
 
