@@ -137,7 +137,7 @@ fn released_rules_and_reasons_exist() {
         &rules,
     );
     let reasons = stored.text("reasons.txt");
-    let known = |reason: &&str| fencedlock_core::api::conditions::reason::known(reason).is_some();
+    let known = |reason: &&str| fencedlock_core::api::Reason::named(reason).is_some();
     let now = reasons.lines().filter(known).map(str::to_owned).collect();
     assert_none_removed(&stored, "reasons", reasons.lines().map(str::to_owned), &now);
 }

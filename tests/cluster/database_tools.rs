@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        Verdict, WriteBoundary,
-        conditions::{boundary as on_boundary, find, lock as on_lock, reason},
+        Reason, Verdict, WriteBoundary,
+        conditions::{boundary as on_boundary, find, lock as on_lock},
     },
     epoch::recorded::GrantState,
 };
@@ -42,7 +42,7 @@ async fn a_grant_waits_until_the_side_effect_of_its_guard_is_accepted() {
             find(&status.conditions, type_)
                 .is_some_and(|found| found.message.contains("spec.acceptSideEffects"))
         };
-        fenced.is_some_and(|found| found.reason == reason::SIDE_EFFECT_NOT_ACCEPTED)
+        fenced.is_some_and(|found| found.reason == Reason::SideEffectNotAccepted)
             && names_field(on_lock::EPOCH_ACTIVE)
     });
     let status = lock.await.status.unwrap();
@@ -58,7 +58,7 @@ async fn a_grant_waits_until_the_side_effect_of_its_guard_is_accepted() {
             )
         });
         installed.is_some_and(|found| {
-            found.status == "False" && found.reason == reason::SIDE_EFFECT_NOT_ACCEPTED
+            found.status == "False" && found.reason == Reason::SideEffectNotAccepted
         })
     };
     lab.until_boundary("db", "GuardInstalled=False", is_withheld)

@@ -7,13 +7,11 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock_core::api::{
-    FencedLock, Fix, LimitName, Problem, WriteBoundary, conditions::reason,
-};
+use fencedlock_core::api::{FencedLock, Fix, LimitName, Problem, Reason, WriteBoundary};
 use fencedlock_lab::Lab;
 use fencedlock_memory::{Memory, canary::Flaw};
 use fencedlock_operator::{self as operator, Scope, Settings};
-use fencedlock_rules::finding::{Finding, Obstacle, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, Obstacle};
 use fencedlock_store::{
     Backend, Backends, Change, ChangeCallback, Examination, ExamineError, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, RefusedLogins, StoreError, Urgency,
@@ -111,14 +109,15 @@ fn fix() -> Option<Fix> {
 }
 
 fn altered(report: &mut Examination) {
-    report
-        .findings
-        .push(Finding::new(Reason::GuardAltered, "a trigger is missing"));
+    report.findings.push(Finding::new(
+        FindingReason::GuardAltered,
+        "a trigger is missing",
+    ));
 }
 
 fn shared(report: &mut Examination) {
     report.findings.push(Finding::new(
-        Reason::TargetShared,
+        FindingReason::TargetShared,
         "another lock guards table t",
     ));
 }
@@ -139,7 +138,7 @@ fn writer_bypass(report: &mut Examination) {
 fn not_durable(report: &mut Examination) {
     report
         .findings
-        .push(Finding::new(Reason::NotDurable, "fsync is off"));
+        .push(Finding::new(FindingReason::NotDurable, "fsync is off"));
 }
 
 fn limit(report: &mut Examination) {
@@ -171,7 +170,7 @@ fn withheld(report: &mut Examination) {
     unprobed(report);
     report.voids_proof = true;
 
-    let cause = Reason::Unfinished(Obstacle::named(reason::SIDE_EFFECT_NOT_ACCEPTED));
+    let cause = FindingReason::Unfinished(Obstacle::named(Reason::SideEffectNotAccepted));
     report
         .findings
         .push(Finding::new(cause, "the guard would be published").with_fix(fix()));
@@ -182,17 +181,17 @@ fn unsupported(report: &mut Examination) {
     report.voids_proof = true;
     report
         .findings
-        .end_early(Obstacle::named(reason::NOT_SUPPORTED), "t is a hypertable");
+        .end_early(Obstacle::named(Reason::NotSupported), "t is a hypertable");
 }
 
 fn remarks(report: &mut Examination) {
     report.findings.extend([
         Finding::new(
-            Reason::CannotTerminate,
+            FindingReason::CannotTerminate,
             "the operator may not signal backends",
         ),
-        Finding::new(Reason::Note, "a first note"),
-        Finding::new(Reason::Note, "a second note"),
+        Finding::new(FindingReason::Note, "a first note"),
+        Finding::new(FindingReason::Note, "a second note"),
     ]);
     report.others = vec![OtherGuard {
         boundary: "NAMESPACE/gone".into(),
@@ -208,7 +207,7 @@ fn unlisted(report: &mut Examination) {
     });
     report
         .findings
-        .advise([Problem::new(reason::WRITER_NOT_LISTED, "web may write").with_fix(fix())]);
+        .advise([Problem::new(Reason::WriterNotListed, "web may write").with_fix(fix())]);
 }
 
 async fn cases() -> Vec<Case> {

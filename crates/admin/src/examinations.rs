@@ -6,9 +6,7 @@ use std::{
 };
 
 use fencedlock_client::apiserver::error_message;
-use fencedlock_core::api::{
-    Coverage, DRILL_ANNOTATION, Drill, FencedLock, WriteBoundary, conditions::reason,
-};
+use fencedlock_core::api::{Coverage, DRILL_ANNOTATION, Drill, FencedLock, Reason, WriteBoundary};
 use futures::future::join_all;
 use k8s_openapi::jiff::Timestamp;
 use kube::{
@@ -107,7 +105,7 @@ fn is_draining(boundary: &WriteBoundary) -> bool {
     boundary
         .status
         .as_ref()
-        .is_some_and(|status| status.reason.as_deref() == Some(reason::DRAINING))
+        .is_some_and(|status| status.reason() == Some(Reason::Draining))
 }
 
 /// Whether the operator is expected to fix the boundary's verdict by itself. After a restore it reinstalls
@@ -116,9 +114,9 @@ fn is_settling(boundary: &WriteBoundary) -> bool {
     boundary
         .status
         .as_ref()
-        .is_some_and(|status| match status.reason.as_deref() {
-            Some(reason::GUARD_ALTERED | reason::DRAINING) => true,
-            Some(reason::LIMIT_NOT_ACCEPTED) => status
+        .is_some_and(|status| match status.reason() {
+            Some(Reason::GuardAltered | Reason::Draining) => true,
+            Some(Reason::LimitNotAccepted) => status
                 .coverage
                 .as_ref()
                 .is_some_and(Coverage::only_awaits_proofs),

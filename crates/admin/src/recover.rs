@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fencedlock_client::{apiserver, lease::acquire::Timing, random::unique_identity};
 use fencedlock_core::{
-    api::{FencedLock, FencedLockStatus, LockClass, conditions::reason},
+    api::{FencedLock, FencedLockStatus, LockClass, Reason},
     epoch::{
         Epoch, EpochFloor, Holder,
         mint::Reservation,
@@ -58,8 +58,8 @@ impl FenceReading {
     fn new(lock: &FencedLock, examined: ExaminedBoundary) -> Option<Self> {
         let boundary = examined.found?;
         let status = boundary.status.as_ref();
-        let awaits_recovery =
-            status.and_then(|status| status.reason.as_deref()) == Some(reason::RECOVERY_REQUIRED);
+        let awaits_recovery = status.and_then(fencedlock_core::api::WriteBoundaryStatus::reason)
+            == Some(Reason::RecoveryRequired);
 
         let fence = boundary
             .status

@@ -8,7 +8,7 @@ use fencedlock_catalog::findings::{
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
 use fencedlock_core::{
-    api::conditions::reason,
+    api::Reason,
     util::text::{printable, shell_quoted},
 };
 
@@ -16,7 +16,7 @@ use super::inventory::is_undeclared;
 
 /// Returns the suggested command for a finding. `reason` is the verdict's reason if the finding concerns a
 /// lock.
-pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
+pub fn command(located: &LocatedFinding, reason: Option<Reason>) -> String {
     let is_cluster = located.place.file.is_empty();
     let is_lock = &*located.object.kind == "FencedLock";
     let context = context_option(&located.place);
@@ -42,19 +42,16 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
         return explain_command(located);
     }
 
-    if matches!(
-        reason,
-        Some(reason::STATE_ROLLED_BACK | reason::TAKES_REFUSED)
-    ) {
+    if matches!(reason, Some(Reason::StateRolledBack | Reason::TakesRefused)) {
         return lock_command("recover");
     }
 
     let needs_proof = [
-        reason::PROOF_EXPIRED,
-        reason::PROOF_VOID,
-        reason::INCONCLUSIVE,
-        reason::PROBE_FAILED,
-        reason::PROOF_PENDING,
+        Reason::ProofExpired,
+        Reason::ProofVoid,
+        Reason::Inconclusive,
+        Reason::ProbeFailed,
+        Reason::ProofPending,
     ];
     if reason.is_some_and(|reason| needs_proof.contains(&reason)) {
         return lock_command("drill");
@@ -136,63 +133,63 @@ mod tests {
                 &rule::BOUNDARY_VIOLATED,
                 "FencedLock",
                 "",
-                Some("BoundaryViolated"),
+                Some(Reason::BoundaryViolated),
                 "fencedlock status ledger -n shop",
             ),
             (
                 &rule::BOUNDARY_NOT_PROVEN,
                 "FencedLock",
                 "",
-                Some("NotActivated"),
+                Some(Reason::NotActivated),
                 "fencedlock status ledger -n shop",
             ),
             (
                 &rule::BOUNDARY_NOT_PROVEN,
                 "FencedLock",
                 "",
-                Some("Inconclusive"),
+                Some(Reason::Inconclusive),
                 "fencedlock drill ledger -n shop",
             ),
             (
                 &rule::PROOF_EXPIRED,
                 "FencedLock",
                 "",
-                Some("ProofExpired"),
+                Some(Reason::ProofExpired),
                 "fencedlock drill ledger -n shop",
             ),
             (
                 &rule::BOUNDARY_NOT_PROVEN,
                 "FencedLock",
                 "",
-                Some("StateRolledBack"),
+                Some(Reason::StateRolledBack),
                 "fencedlock recover ledger -n shop",
             ),
             (
                 &rule::SERVICE_ACCOUNT_NOT_ENROLLED,
                 "FencedLock",
                 "",
-                Some("NotEnrolled"),
+                Some(Reason::NotEnrolled),
                 "fencedlock audit --explain service-account-not-enrolled",
             ),
             (
                 &rule::BOUNDARY_NOT_PROVEN,
                 "FencedLock",
                 "",
-                Some("Draining"),
+                Some(Reason::Draining),
                 "fencedlock status ledger -n shop",
             ),
             (
                 &rule::SHARED_LEASE,
                 "FencedLock",
                 "",
-                Some("LeaseShared"),
+                Some(Reason::LeaseShared),
                 "fencedlock audit --explain shared-lease",
             ),
             (
                 &rule::BOUNDARY_NOT_PROVEN,
                 "FencedLock",
                 "a.yaml",
-                Some("ProofPending"),
+                Some(Reason::ProofPending),
                 "fencedlock audit --explain boundary-not-proven",
             ),
             (
@@ -247,15 +244,15 @@ mod tests {
         };
         let lock = |reason| command(&rule::BOUNDARY_NOT_PROVEN, "FencedLock", Some(reason));
         assert_eq!(
-            lock("TakesRefused"),
+            lock(Reason::TakesRefused),
             "fencedlock recover ledger -n shop --context 'admin@prod'"
         );
         assert_eq!(
-            lock("Inconclusive"),
+            lock(Reason::Inconclusive),
             "fencedlock drill ledger -n shop --context 'admin@prod'"
         );
         assert_eq!(
-            lock("NotActivated"),
+            lock(Reason::NotActivated),
             "fencedlock status ledger -n shop --context 'admin@prod'"
         );
         let undeclared = command(&rule::UNCLASSIFIED_LEASE, "Lease", None);

@@ -277,7 +277,7 @@ spec:
 
             let judged = &result.locks[0].judged;
             assert_eq!(
-                (judged.verdict, judged.reason),
+                (judged.verdict, judged.reason.as_str()),
                 (Verdict::Unproven, "ProofPending"),
                 "{yaml}"
             );

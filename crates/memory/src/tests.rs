@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use fencedlock_core::api::{Contract, LimitName, WritesPerEpoch};
 use fencedlock_rules::{
     evidence::BoundaryEvidence,
-    finding::{Finding, Reason},
+    finding::{Finding, FindingReason},
 };
 use fencedlock_store::{
     Examination,
@@ -243,7 +243,7 @@ fn each_flaw_is_detected_by_its_probe() {
         let (failed, evidence) = detecting_probes(profile, flaw);
         assert!(failed.contains(&probe), "{flaw:?}: {failed:?}");
         assert!(
-            evidence.findings.has(&Reason::StaleWriteAccepted),
+            evidence.findings.has(&FindingReason::StaleWriteAccepted),
             "{flaw:?} lets a former owner write: {evidence:?}"
         );
     }
@@ -255,10 +255,10 @@ fn each_flaw_is_detected_by_its_probe() {
         let (failed, evidence) = detecting_probes(profile, flaw);
         assert!(failed.contains(&probe), "{flaw:?}: {failed:?}");
         assert!(
-            evidence.findings.has(&Reason::OwnerRefused)
+            evidence.findings.has(&FindingReason::OwnerRefused)
                 && evidence
                     .findings
-                    .first(&Reason::StaleWriteAccepted)
+                    .first(&FindingReason::StaleWriteAccepted)
                     .is_none(),
             "{flaw:?}: {evidence:?}"
         );
@@ -322,9 +322,12 @@ fn errors_are_inconclusive_and_keep_the_last_proof() {
         evidence.findings.unproven().is_some()
             && evidence
                 .findings
-                .first(&Reason::StaleWriteAccepted)
+                .first(&FindingReason::StaleWriteAccepted)
                 .is_none()
-            && evidence.findings.first(&Reason::OwnerRefused).is_none()
+            && evidence
+                .findings
+                .first(&FindingReason::OwnerRefused)
+                .is_none()
     );
     assert_eq!(evidence.proof.unwrap().at, now(), "it is not renewed");
     let (evidence, proven) = conclude(&errors, None, Some(1), later);
@@ -380,8 +383,8 @@ fn bypass_or_altered_guard_invalidates_a_proof() {
         );
         assert_eq!(
             (
-                evidence.findings.has(&Reason::WriterBypass),
-                evidence.findings.has(&Reason::Bypass),
+                evidence.findings.has(&FindingReason::WriterBypass),
+                evidence.findings.has(&FindingReason::Bypass),
                 retained
             ),
             (of_writer, !of_writer, None)
@@ -389,28 +392,28 @@ fn bypass_or_altered_guard_invalidates_a_proof() {
         let text = evidence
             .findings
             .summary(if bad {
-                &Reason::WriterBypass
+                &FindingReason::WriterBypass
             } else {
-                &Reason::Bypass
+                &FindingReason::Bypass
             })
             .unwrap();
         assert_eq!(text, "role x; also: role y");
     }
     let altered = Examination {
-        findings: [Finding::new(Reason::GuardAltered, "trigger gone")]
+        findings: [Finding::new(FindingReason::GuardAltered, "trigger gone")]
             .into_iter()
             .collect(),
         ..good.clone()
     };
     assert_eq!(conclude(&altered, proven.as_ref(), Some(1), now()).1, None);
     let volatile = Examination {
-        findings: [Finding::new(Reason::NotDurable, "fsync is off")]
+        findings: [Finding::new(FindingReason::NotDurable, "fsync is off")]
             .into_iter()
             .collect(),
         ..good.clone()
     };
     let (evidence, retained) = conclude(&volatile, None, Some(1), now());
-    assert!(retained.is_some() && evidence.findings.has(&Reason::NotDurable));
+    assert!(retained.is_some() && evidence.findings.has(&FindingReason::NotDurable));
     let observing = Examination {
         answers: None,
         ..good
@@ -450,7 +453,7 @@ fn probe_that_a_guard_cannot_pass_by_design_becomes_a_named_limit() {
         proven.is_some()
             && evidence
                 .findings
-                .first(&Reason::StaleWriteAccepted)
+                .first(&FindingReason::StaleWriteAccepted)
                 .is_none()
     );
     // Refusing the current owner is always a failure, never a limit.
@@ -460,7 +463,7 @@ fn probe_that_a_guard_cannot_pass_by_design_becomes_a_named_limit() {
         Outcome::Failed(ProbeFailure::Refused, "the owner is locked out".into()),
     );
     let (evidence, proven) = conclude(&examination(STATEMENT, locked_out), None, Some(1), now());
-    assert!(proven.is_none() && evidence.findings.has(&Reason::OwnerRefused));
+    assert!(proven.is_none() && evidence.findings.has(&FindingReason::OwnerRefused));
 }
 
 #[test]
@@ -480,12 +483,14 @@ fn one_failure_of_a_probe_does_not_hide_the_other() {
             conclude(&examination(profile, results), None, Some(1), now()).0
         };
         assert!(
-            evidence(MANAGED).findings.has(&Reason::StaleWriteAccepted),
+            evidence(MANAGED)
+                .findings
+                .has(&FindingReason::StaleWriteAccepted),
             "a stale write is a violation"
         );
         let limited = evidence(STATEMENT);
         assert!(
-            limited.proof.is_none() && limited.findings.has(&Reason::OwnerRefused),
+            limited.proof.is_none() && limited.findings.has(&FindingReason::OwnerRefused),
             "no limit covers a lockout"
         );
     }

@@ -1,12 +1,12 @@
 //! Lists everything that a server lacks for its guard, and changes nothing. A proof stops at the first such error.
 
 use fencedlock_core::{
-    api::{Fix, GuardMode, LimitName, Problem, conditions::reason},
+    api::{Fix, GuardMode, LimitName, Problem, Reason},
     util::text::examples,
 };
 use fencedlock_rules::{
     SetupFault,
-    finding::{Finding, Findings, Reason},
+    finding::{Finding, FindingReason, Findings},
     spec_changes, typos,
     typos::KnownNames,
 };
@@ -37,7 +37,7 @@ const TRUSTS_CREATORS: &str = "Every user with TRIGGER or CREATE ROUTINE can the
 /// `context` has the kind of fence that the lock needs.
 pub(super) async fn diagnose(context: &Context) -> Result<Vec<Problem>> {
     match read(context).await {
-        Err(Error::Unsupported(cause)) => Ok(vec![Problem::new(reason::NOT_SUPPORTED, cause)]),
+        Err(Error::Unsupported(cause)) => Ok(vec![Problem::new(Reason::NotSupported, cause)]),
         result => result,
     }
 }
@@ -134,7 +134,7 @@ fn with_corrections(context: &Context, problems: &[Problem]) -> Context {
 }
 
 fn missing_privilege(message: String, statements: Vec<String>) -> Problem {
-    Problem::new(reason::PRIVILEGE_MISSING, message)
+    Problem::new(Reason::PrivilegeMissing, message)
         .with_fix(Fix::sql(grants::for_client(statements)))
 }
 
@@ -169,16 +169,15 @@ impl Diagnosis {
             let message = format!(
                 "table {table} does not exist: create it, or spell it as information_schema.tables does{warning}"
             );
-            problems.push(Problem::new(reason::TABLE_MISSING, message));
+            problems.push(Problem::new(Reason::TableMissing, message));
         }
 
         let unsupported = installed
             .tables
             .iter()
             .filter_map(|table| table.require_innodb().err());
-        problems.extend(
-            unsupported.map(|error| Problem::new(reason::NOT_SUPPORTED, error.to_string())),
-        );
+        problems
+            .extend(unsupported.map(|error| Problem::new(Reason::NotSupported, error.to_string())));
 
         let declared = context
             .spec
@@ -209,7 +208,7 @@ impl Diagnosis {
                     let message = format!("spec.mysql.writerUsers: user {user:?} may not take keys: grant it EXECUTE on fencedlock.*");
                     missing_privilege(message, grants::for_takes(privileges, user))
                 }
-                fault => Problem::new(fault.map_or(reason::INCONCLUSIVE, SetupFault::reason), error.to_string()),
+                fault => Problem::new(fault.map_or(Reason::Inconclusive, SetupFault::reason), error.to_string()),
             }
         }));
         problems
@@ -234,7 +233,7 @@ impl Diagnosis {
         let message = "the server has a binary log, so only a user with SUPER may create the triggers: set \
                        log_bin_trust_function_creators to 1, or have an administrator run the output of `fencedlock guard print`";
         let fix = Fix::sql(["SET GLOBAL log_bin_trust_function_creators = 1;".to_owned()]);
-        Ok(Some(Problem::new(reason::NOT_SUPPORTED, message).with_fix(
+        Ok(Some(Problem::new(Reason::NotSupported, message).with_fix(
             fix.map(|fix| fix.with_caution(TRUSTS_CREATORS)),
         )))
     }
@@ -268,10 +267,10 @@ impl Diagnosis {
             blockers::cannot_terminate(context, session, server, own, privileges).await?;
         let fix = Fix::sql(operator.for_termination(own));
         findings.extend(
-            obstacle.map(|cause| Finding::new(Reason::CannotTerminate, cause).with_fix(fix)),
+            obstacle.map(|cause| Finding::new(FindingReason::CannotTerminate, cause).with_fix(fix)),
         );
 
-        findings.add(&Reason::NotDurable, server.not_durable());
+        findings.add(&FindingReason::NotDurable, server.not_durable());
         findings.extend(
             server
                 .failover_risk()
@@ -279,7 +278,7 @@ impl Diagnosis {
         );
 
         findings.add(
-            &Reason::TargetShared,
+            &FindingReason::TargetShared,
             installed.other_guards(session, template).await?.1,
         );
 

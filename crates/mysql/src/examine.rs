@@ -1,12 +1,12 @@
 //! Proves a boundary: audits the server, installs the guard and probes it.
 
 use fencedlock_core::{
-    api::{GuardMode, LimitName, conditions::reason},
+    api::{GuardMode, LimitName, Reason},
     util::text::examples,
 };
 use fencedlock_rules::{
     SetupFault,
-    finding::{Finding, Obstacle, Reason},
+    finding::{Finding, FindingReason, Obstacle},
 };
 use fencedlock_store::{
     Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
@@ -82,7 +82,7 @@ pub(super) async fn examine(
         Err(Error::Unsupported(cause)) => {
             report
                 .findings
-                .end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
+                .end_early(Obstacle::named(Reason::NotSupported), cause);
             Ok(Examination {
                 voids_proof: true,
                 ..report
@@ -211,7 +211,7 @@ impl Examiner<'_> {
                 let message = format!("{outage}. The operator will repair them");
                 self.report
                     .findings
-                    .replace(Finding::new(Reason::GuardAltered, message));
+                    .replace(Finding::new(FindingReason::GuardAltered, message));
             }
         }
     }
@@ -276,7 +276,9 @@ impl Examiner<'_> {
                 examples(&altered, altered.len(), 240)
             )
         });
-        examination.findings.add(&Reason::GuardAltered, finding);
+        examination
+            .findings
+            .add(&FindingReason::GuardAltered, finding);
         Ok(())
     }
 
@@ -301,7 +303,7 @@ impl Examiner<'_> {
             .find(is_hidden)
         {
             // The catalogue hides the triggers, which may well be there.
-            self.report.findings.remove(&Reason::GuardAltered);
+            self.report.findings.remove(&FindingReason::GuardAltered);
             return Err(Error::setup(
                 SetupFault::PrivilegeMissing,
                 format!(
@@ -352,7 +354,9 @@ impl Examiner<'_> {
         let obstacle =
             blockers::cannot_terminate(self.context, session, &self.server, &own, &privileges)
                 .await?;
-        examination.findings.add(&Reason::CannotTerminate, obstacle);
+        examination
+            .findings
+            .add(&FindingReason::CannotTerminate, obstacle);
 
         examination.findings.extend(findings.limit);
         examination.findings.add_notes(findings.note);
@@ -366,7 +370,7 @@ impl Examiner<'_> {
 
         examination
             .findings
-            .add(&Reason::NotDurable, self.server.not_durable());
+            .add(&FindingReason::NotDurable, self.server.not_durable());
         let failover = self.server.failover_risk();
         examination.findings.extend(
             failover.map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)),
@@ -374,7 +378,9 @@ impl Examiner<'_> {
 
         let (others, shared) = self.installed.other_guards(session, template).await?;
         examination.others = others;
-        examination.findings.add(&Reason::TargetShared, shared);
+        examination
+            .findings
+            .add(&FindingReason::TargetShared, shared);
 
         Ok((
             privileges.digest(&own),
@@ -611,7 +617,7 @@ impl Examiner<'_> {
             let message = format!("{altered}. The operator will reinstall the guard");
             self.report
                 .findings
-                .replace(Finding::new(Reason::GuardAltered, message));
+                .replace(Finding::new(FindingReason::GuardAltered, message));
             return Ok(());
         }
 

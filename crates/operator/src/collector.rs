@@ -119,7 +119,7 @@ impl CacheCollector {
             .iter()
             .flat_map(|shard| shard.jobs.ledgers.unreconciled())
         {
-            let sum = open.entry(reason).or_default();
+            let sum = open.entry(reason.as_str()).or_default();
             *sum = sum.saturating_add(number);
         }
 

@@ -9,7 +9,7 @@ use std::{fmt::Debug, pin::pin, str::FromStr, time::Duration};
 
 use fencedlock_client::apiserver;
 use fencedlock_core::{
-    api::{BoundaryVerdict, FencedLock, Problem, WriteBoundary, conditions::reason},
+    api::{BoundaryVerdict, FencedLock, Problem, Reason, WriteBoundary},
     util::text::{is_dns_label, is_dns_subdomain, truncate_to_seconds},
 };
 use fencedlock_rules::recorded::Withdrawal;
@@ -148,7 +148,7 @@ impl OwnDeployment {
 async fn withdraw_verdicts(client: &Client, scope: &Scope) {
     let since = truncate_to_seconds(Timestamp::now());
     let withdrawal = Withdrawal {
-        reason: reason::OPERATOR_UNINSTALLED,
+        reason: Reason::OperatorUninstalled,
         message: MESSAGE,
         since,
     };
@@ -179,7 +179,7 @@ fn withdraw_lock(withdrawal: &Withdrawal<'_>, lock: &mut FencedLock) {
     if let Some(status) = &mut lock.status {
         status.valid_until = None;
         withdrawal.lock(status);
-        if status.reason.as_deref() == Some(reason::OPERATOR_UNINSTALLED) {
+        if status.reason() == Some(Reason::OperatorUninstalled) {
             status.problems = uninstalled_problems();
         }
     }
@@ -199,7 +199,7 @@ fn withdraw_boundary(withdrawal: &Withdrawal<'_>, boundary: &mut WriteBoundary) 
 }
 
 fn uninstalled_problems() -> Vec<Problem> {
-    vec![Problem::new(reason::OPERATOR_UNINSTALLED, MESSAGE)]
+    vec![Problem::new(Reason::OperatorUninstalled, MESSAGE)]
 }
 
 /// Applies `change` to the status of each object. Continues after a failed write, and returns its error.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{Fix, PostgresBoundary, Problem, WriteBoundarySpec, conditions::reason};
+use fencedlock_core::api::{Fix, PostgresBoundary, Problem, Reason, WriteBoundarySpec};
 use fencedlock_rules::coverage::{GuardPlan, Permissions, Target, Writable, is_harmless};
 use fencedlock_store::{StoreError, scheduler::Work};
 use tokio::time::{Instant, timeout};
@@ -146,7 +146,7 @@ pub(crate) async fn privilege_problems(
              administrator, which the operator must not join: give the table an owner of its own",
             one.name
         );
-        Problem::new(reason::PRIVILEGE_MISSING, message).with_fix(Fix::sql(one.statements))
+        Problem::new(Reason::PrivilegeMissing, message).with_fix(Fix::sql(one.statements))
     }));
     Ok(problems)
 }

@@ -1,8 +1,8 @@
 //! Lists everything that a server lacks for its guard, and changes nothing. A proof stops at the first command
 //! that the operator may not run.
 
-use fencedlock_core::api::{Fix, LimitName, Problem, conditions::reason};
-use fencedlock_rules::finding::{Finding, Findings, Reason};
+use fencedlock_core::api::{Fix, LimitName, Problem, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, Findings};
 use fencedlock_store::{ConnectionSource, StoreError, catalogue::Catalogue};
 use redis::Value;
 
@@ -81,11 +81,11 @@ impl Redis {
             Err(error) if error.driver_cause() == Some(DriverFault::PermissionDenied) => {}
             read => {
                 let (store, _) = read?;
-                findings.add(&Reason::NotDurable, store.predicted_risk());
+                findings.add(&FindingReason::NotDurable, store.predicted_risk());
                 findings.extend(store.unsaved_users(self.mode));
             }
         }
-        findings.add(&Reason::NotDurable, replay_risk);
+        findings.add(&FindingReason::NotDurable, replay_risk);
 
         for (node, session) in primary
             .server
@@ -95,7 +95,7 @@ impl Redis {
             match async { self.audit_node(&primary, &mut session?).await }.await {
                 Ok(NodeAudit { users: found, replay_risk: risk, .. }) => {
                     users.extend(found);
-                    findings.add(&Reason::NotDurable, risk.map(|risk| format!("{node}: {risk}")));
+                    findings.add(&FindingReason::NotDurable, risk.map(|risk| format!("{node}: {risk}")));
                 }
                 Err(error) => findings.push(Finding::limit(
                     LimitName::FailoverMayForget,
@@ -114,7 +114,7 @@ fn missing_rules(user: &str, rules: &[&str], consequence: &str) -> Problem {
         "the operator's user {user:?} needs {}: grant that on every node{consequence}",
         rules.join(" ")
     );
-    Problem::new(reason::PRIVILEGE_MISSING, message).with_fix(Fix::sql(fixes::grant(user, rules)))
+    Problem::new(Reason::PrivilegeMissing, message).with_fix(Fix::sql(fixes::grant(user, rules)))
 }
 
 /// Whether a user has what one of the operator's rules gives.

@@ -10,7 +10,7 @@ use fencedlock_core::{
     epoch::password_hash,
     util::text::{and_more, shorten},
 };
-use fencedlock_rules::finding::{Finding, Findings, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, Findings};
 use fencedlock_store::{
     Examination, ExamineRequest, Fence, Owner, proof,
     proof::{ClaimForm, GuardScope, ProbeResults, Profile},
@@ -94,7 +94,9 @@ impl Redis {
             }
             registered => registered?,
         };
-        examination.findings.add(&Reason::TargetShared, shared);
+        examination
+            .findings
+            .add(&FindingReason::TargetShared, shared);
 
         if self.mode == GuardMode::Enforce {
             self.examine_enforcing(&primary, &mut session, request, examination)
@@ -149,8 +151,8 @@ impl Redis {
         let exempt = self.exempt_users();
         let (bypasses, shared) = bypass::findings(&users, &exempt);
         findings.extend(bypasses);
-        if !findings.has(&Reason::TargetShared) {
-            findings.add(&Reason::TargetShared, shared);
+        if !findings.has(&FindingReason::TargetShared) {
+            findings.add(&FindingReason::TargetShared, shared);
         }
 
         findings.extend(bypass::default_user_limit(&users, &exempt));
@@ -246,7 +248,7 @@ impl Redis {
         let is_unpersisted = guard.template.keeps
             && owner.is_some()
             && !read_fence(session, &guard, None).await?.is_persisted;
-        let is_due = !examination.findings.has(&Reason::TargetShared)
+        let is_due = !examination.findings.has(&FindingReason::TargetShared)
             && (request.repair || !request.is_activated || is_unpersisted);
         // The audit runs even if the repair fails.
         let repaired = if is_due {
@@ -262,7 +264,9 @@ impl Redis {
         let altered = self
             .describe_alteration(&state, owner)
             .filter(|_| repaired.is_ok() || request.is_activated);
-        examination.findings.add(&Reason::GuardAltered, altered);
+        examination
+            .findings
+            .add(&FindingReason::GuardAltered, altered);
 
         self.audit(primary, session, &state, owner, &mut examination)
             .await?;
@@ -320,10 +324,10 @@ impl Redis {
             .record(std::time::Instant::now(), replication, None);
 
         examination.findings.add(
-            &Reason::NotDurable,
+            &FindingReason::NotDurable,
             risk.or(replay_risk).or(lockouts.not_durable),
         );
-        if !examination.findings.has(&Reason::NotDurable) {
+        if !examination.findings.has(&FindingReason::NotDurable) {
             examination.findings.extend(store.unsaved_users(self.mode));
         }
 
@@ -370,7 +374,7 @@ impl Redis {
         examination: &mut Examination,
     ) -> Result<(), RedisFailure> {
         self.add_denials(session, examination).await?;
-        if examination.findings.has(&Reason::GuardAltered) {
+        if examination.findings.has(&FindingReason::GuardAltered) {
             return Ok(());
         }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, ProofSchedule,
-        WriteBoundarySpec, WriteBoundaryStatus, conditions::reason, kinds::ObserveBehaviour,
+        BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, ProofSchedule, Reason,
+        WriteBoundarySpec, WriteBoundaryStatus, kinds::ObserveBehaviour,
     },
     epoch::Epoch,
     util::text::{and_more, shorten},
@@ -17,7 +17,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use super::{
     acceptance::{Acceptance, acceptance},
     coverage,
-    finding::{Findings, Reason},
+    finding::{FindingReason, Findings},
     placeholders,
     schema::FieldError,
     service_account, transactions,
@@ -50,7 +50,7 @@ pub struct BoundaryEvaluation {
     /// The verdict.
     pub verdict: BoundaryVerdict,
     /// One of [`reason`].
-    pub reason: &'static str,
+    pub reason: Reason,
     /// A description of the verdict, with the remedy for any problem.
     pub message: String,
     /// The contract that was proven.
@@ -62,7 +62,7 @@ pub struct BoundaryEvaluation {
 }
 
 impl BoundaryEvaluation {
-    pub fn new(verdict: BoundaryVerdict, reason: &'static str, message: impl Into<String>) -> Self {
+    pub fn new(verdict: BoundaryVerdict, reason: Reason, message: impl Into<String>) -> Self {
         Self {
             verdict,
             reason,
@@ -91,7 +91,7 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
     if let Some(text) =
         missing_lock_message(facts).filter(|_| !matches!(facts.evidence, Evidence::Seen(_)))
     {
-        return BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::LOCK_NOT_FOUND, text);
+        return BoundaryEvaluation::new(BoundaryVerdict::Unproven, Reason::LockNotFound, text);
     }
 
     let seen = match facts.evidence {
@@ -104,7 +104,7 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
             );
             return BoundaryEvaluation::new(
                 BoundaryVerdict::Unproven,
-                reason::BACKEND_NOT_IMPLEMENTED,
+                Reason::BackendNotImplemented,
                 message,
             );
         }
@@ -139,11 +139,11 @@ pub fn guard_proven_until(facts: &BoundaryVerdictInput<'_>) -> Option<Timestamp>
     };
 
     seen.findings.retain(|finding| match finding.reason {
-        Reason::Limit(limit) => !matches!(
+        FindingReason::Limit(limit) => !matches!(
             limit,
             LimitName::WritesNotCovered | LimitName::FailoverMayForget
         ),
-        Reason::Unproven(obstacle) => obstacle.reason != reason::RECOVERY_REQUIRED,
+        FindingReason::Unproven(obstacle) => obstacle.reason != Reason::RecoveryRequired,
         _ => true,
     });
     if blocking_limits(&seen.findings).next().is_some() {
@@ -173,7 +173,7 @@ pub fn for_epoch_source(
     }
 
     let message = "not proven yet for the lock's current source of epochs";
-    BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::PROOF_PENDING, message)
+    BoundaryEvaluation::new(BoundaryVerdict::Unproven, Reason::ProofPending, message)
 }
 
 /// Adds `WritesNotCovered` to the verdict of a manifest, which has no proof yet. In mode Observe it only
@@ -204,12 +204,12 @@ pub fn with_predicted_limits(
     };
 
     match evaluation.reason {
-        reason::PROOF_PENDING => BoundaryEvaluation::new(
+        Reason::ProofPending => BoundaryEvaluation::new(
             BoundaryVerdict::Unproven,
-            reason::LIMIT_NOT_ACCEPTED,
+            Reason::LimitNotAccepted,
             format!("{limit}: {detail}"),
         ),
-        reason::OBSERVING => BoundaryEvaluation {
+        Reason::Observing => BoundaryEvaluation {
             message: format!(
                 "{}. Mode Enforce will report {limit}: {detail}",
                 evaluation.message
@@ -226,7 +226,7 @@ fn unexplained_exemption(spec: &WriteBoundarySpec) -> Option<BoundaryEvaluation>
     let message = placeholders::in_exemptions(spec).first()?.to_string();
     Some(BoundaryEvaluation::new(
         BoundaryVerdict::Unproven,
-        reason::PLACEHOLDER_FOUND,
+        Reason::PlaceholderFound,
         message,
     ))
 }
@@ -240,7 +240,7 @@ fn uncovered(facts: &BoundaryVerdictInput<'_>, findings: &Findings) -> Option<Bo
     )?;
     Some(BoundaryEvaluation::new(
         BoundaryVerdict::Unproven,
-        reason::LIMIT_NOT_ACCEPTED,
+        Reason::LimitNotAccepted,
         text,
     ))
 }
@@ -251,27 +251,27 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
         let more = and_more(facts.field_errors.len() - 1);
         return Some(BoundaryEvaluation::new(
             BoundaryVerdict::Invalid,
-            reason::FIELD_INVALID,
+            Reason::FieldInvalid,
             format!("{error}{more}"),
         ));
     }
 
     if let Evidence::Seen(seen) = facts.evidence
-        && let Some(shared) = seen.findings.first(&Reason::TargetShared)
+        && let Some(shared) = seen.findings.first(&FindingReason::TargetShared)
     {
         return Some(BoundaryEvaluation::new(
             BoundaryVerdict::Invalid,
-            reason::TARGET_SHARED,
+            Reason::TargetShared,
             &shared.message,
         ));
     }
 
     if let Evidence::Seen(seen) = facts.evidence
-        && let Some((reason::NOT_SUPPORTED, text)) = seen.findings.unproven_cause()
+        && let Some((Reason::NotSupported, text)) = seen.findings.unproven_cause()
     {
         return Some(BoundaryEvaluation::new(
             BoundaryVerdict::Invalid,
-            reason::NOT_SUPPORTED,
+            Reason::NotSupported,
             text,
         ));
     }
@@ -281,7 +281,7 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
             "another lock's write boundary {other} guards the same table or object: remove it from one of \
              the two boundaries"
         );
-        BoundaryEvaluation::new(BoundaryVerdict::Invalid, reason::TARGET_SHARED, message)
+        BoundaryEvaluation::new(BoundaryVerdict::Invalid, Reason::TargetShared, message)
     })
 }
 
@@ -352,7 +352,7 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
             until: Some(accepted.expires.0),
             ..BoundaryEvaluation::new(
                 BoundaryVerdict::RiskAccepted,
-                reason::RISK_ACCEPTED,
+                Reason::RiskAccepted,
                 format!(
                     "{state}. {} accepts that until {}: {}",
                     shorten(&accepted.accepted_by, 60),
@@ -363,7 +363,7 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
         },
         Acceptance::Expired(accepted) => BoundaryEvaluation::new(
             BoundaryVerdict::CannotEnforce,
-            reason::RISK_ACCEPTANCE_EXPIRED,
+            Reason::RiskAcceptanceExpired,
             format!(
                 "the operator has no guard at {receiver}, and the risk acceptance by {} expired on {}: renew \
                  spec.riskAcceptance, or use a store that it can guard",
@@ -372,7 +372,7 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
         ),
         Acceptance::None => BoundaryEvaluation::new(
             BoundaryVerdict::CannotEnforce,
-            reason::CANNOT_ENFORCE,
+            Reason::CannotEnforce,
             format!(
                 "{state}: {remedy}, and accept the remaining risk with an expiry date \
                  (spec.riskAcceptance, covers: [CannotEnforce]){alternative}"
@@ -389,15 +389,15 @@ fn violated(spec: &WriteBoundarySpec, findings: &Findings) -> Option<BoundaryEva
         BoundaryVerdict::Violated
     };
     let violations = [
-        (Reason::StaleWriteAccepted, reason::PROBE_FAILED),
-        (Reason::GuardAltered, reason::GUARD_ALTERED),
-        (Reason::WriterBypass, reason::BYPASS_FOUND),
+        (FindingReason::StaleWriteAccepted, Reason::ProbeFailed),
+        (FindingReason::GuardAltered, Reason::GuardAltered),
+        (FindingReason::WriterBypass, Reason::BypassFound),
     ];
 
     violations.iter().find_map(|(found, reason)| {
         Some(BoundaryEvaluation::new(
             verdict,
-            reason,
+            *reason,
             findings.summary(found)?,
         ))
     })
@@ -418,14 +418,14 @@ fn unproven(
     };
 
     if let Some(text) = findings
-        .summary(&Reason::OwnerRefused)
+        .summary(&FindingReason::OwnerRefused)
         .filter(|_| !facts.spec.observes())
     {
-        return with_reason(reason::PROBE_FAILED, text);
+        return with_reason(Reason::ProbeFailed, text);
     }
-    if let Some(text) = findings.summary(&Reason::Bypass) {
+    if let Some(text) = findings.summary(&FindingReason::Bypass) {
         // The bypass invalidated the proof, so report it instead of the missing proof.
-        return with_reason(reason::BYPASS_FOUND, text);
+        return with_reason(Reason::BypassFound, text);
     }
 
     if facts.spec.observes() {
@@ -433,7 +433,7 @@ fn unproven(
         return with_reason(reason, text);
     }
     if let Some(text) = findings.required_recovery() {
-        return with_reason(reason::RECOVERY_REQUIRED, text.to_owned());
+        return with_reason(Reason::RecoveryRequired, text.to_owned());
     }
 
     let fresh = freshness(facts, seen);
@@ -444,12 +444,12 @@ fn unproven(
         return with_reason(reason, text);
     }
 
-    if let Some(text) = findings.summary(&Reason::NotDurable) {
-        return with_reason(reason::FENCE_NOT_DURABLE, text);
+    if let Some(text) = findings.summary(&FindingReason::NotDurable) {
+        return with_reason(Reason::FenceNotDurable, text);
     }
     if findings.has_limit(LimitName::NoClaimSeen) {
         let text = detail(findings, LimitName::NoClaimSeen);
-        return with_reason(reason::NO_CLAIM_SEEN, text.to_owned());
+        return with_reason(Reason::NoClaimSeen, text.to_owned());
     }
 
     if let Some(text) = unaccepted_limits_message(
@@ -457,7 +457,7 @@ fn unproven(
         blocking_limits(findings).filter(|limit| *limit != LimitName::WritesNotCovered),
         findings,
     ) {
-        return with_reason(reason::LIMIT_NOT_ACCEPTED, text);
+        return with_reason(Reason::LimitNotAccepted, text);
     }
 
     let (reason, text) = disagreement_with_lock(facts, seen)?;
@@ -468,23 +468,23 @@ fn unproven(
 fn disagreement_with_lock(
     facts: &BoundaryVerdictInput<'_>,
     seen: &BoundaryEvidence,
-) -> Option<(&'static str, String)> {
+) -> Option<(Reason, String)> {
     match facts.lock {
         LockState::NotFound => {
             let text = missing_lock_message(facts).unwrap_or_default();
-            Some((reason::LOCK_NOT_FOUND, text))
+            Some((Reason::LockNotFound, text))
         }
         LockState::Taken => None,
         // A conditional update needs no activation: under its contract, the new owner's first write moves a
         // row's fence.
         LockState::Found { .. } if facts.spec.is_conditional() => None,
         lock if lock.is_missed_by(seen.fence.as_ref()) => {
-            Some((reason::NOT_ACTIVATED, fence_mismatch_message(lock, seen.fence.as_ref())))
+            Some((Reason::NotActivated, fence_mismatch_message(lock, seen.fence.as_ref())))
         }
         // An object without a fence accepts every writer, including former owners.
         LockState::Found { active: None, .. } if facts.spec.type_.kind().may_be_new && seen.is_unfenced => {
             Some((
-                reason::NOT_ACTIVATED,
+                Reason::NotActivated,
                 "a target is missing or has no fence, and the lock has no owner. Any client may write the \
              target until a worker acquires the lock"
                     .to_owned(),
@@ -496,7 +496,7 @@ fn disagreement_with_lock(
 
 /// The reason and message for mode Observe. Recommends mode Enforce only once the guard is known to be
 /// installed.
-fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'static str, String) {
+fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (Reason, String) {
     let findings = &seen.findings;
     let is_ready = seen.stands && findings.unproven().is_none();
 
@@ -506,16 +506,16 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
         let text = "mode Observe refuses no writes, and the API server warns each pod that mode Enforce \
                     would refuse. Restart the controller, and set spec.mode to Enforce once fencedlock \
                     status reports it as safe";
-        return (reason::OBSERVING, text.into());
+        return (Reason::Observing, text.into());
     }
 
     if let Some((effect, condition)) = observing_without_counts(facts.spec) {
         let text = format!("mode Observe refuses no writes, and {effect}");
         if *facts.evidence == Evidence::Unseen {
-            return (reason::OBSERVING, text);
+            return (Reason::Observing, text);
         } else if is_ready {
             return (
-                reason::OBSERVING,
+                Reason::Observing,
                 format!("{text}. Set spec.mode to Enforce once {condition}"),
             );
         }
@@ -524,7 +524,7 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
     if *facts.evidence == Evidence::Unseen {
         let text = "mode Observe refuses no writes and counts those that mode Enforce would refuse: \
                     fencedlock status shows the counts";
-        return (reason::OBSERVING, text.into());
+        return (Reason::Observing, text.into());
     }
 
     if let Some((reason, cause)) = findings.unproven_cause() {
@@ -532,14 +532,14 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
     }
     if !seen.stands {
         return (
-            reason::PROOF_PENDING,
+            Reason::ProofPending,
             "the operator is installing the guard; no writes are counted yet".into(),
         );
     }
 
     let text = "the guard only counts the writes that it would refuse: set spec.mode to \
                 Enforce once fencedlock status reports it as safe";
-    (reason::OBSERVING, text.into())
+    (Reason::Observing, text.into())
 }
 
 /// For a store that counts no writes: what mode Observe does instead, and when to switch to mode Enforce.
@@ -622,7 +622,13 @@ pub(super) fn detail(findings: &Findings, limit: LimitName) -> &str {
 }
 
 fn known_cause(findings: &Findings, limit: LimitName) -> Option<&str> {
-    Some(findings.first(&Reason::Limit(limit))?.message.as_str()).filter(|cause| !cause.is_empty())
+    Some(
+        findings
+            .first(&FindingReason::Limit(limit))?
+            .message
+            .as_str(),
+    )
+    .filter(|cause| !cause.is_empty())
 }
 
 /// The bytes that the causes of limits may take in one message, so that its remedy is not truncated.
@@ -694,26 +700,18 @@ fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Boundary
             acceptance_expires.unwrap_or(facts.now),
             with_causes(&limits, findings)
         );
-        (
-            BoundaryVerdict::RiskAccepted,
-            reason::RISK_ACCEPTED,
-            message,
-        )
+        (BoundaryVerdict::RiskAccepted, Reason::RiskAccepted, message)
     } else if let Some(pattern) = coverage::catch_all(facts.spec) {
         let message = format!(
             "every probe passed, but the pattern {:?} in spec.harmlessWrites matches everything: list the \
              harmless targets instead",
             shorten(pattern, 80)
         );
-        (
-            BoundaryVerdict::RiskAccepted,
-            reason::RISK_ACCEPTED,
-            message,
-        )
+        (BoundaryVerdict::RiskAccepted, Reason::RiskAccepted, message)
     } else {
         (
             BoundaryVerdict::Proven,
-            reason::ALL_PROBES_PASSED,
+            Reason::AllProbesPassed,
             "the last proof passed: former owners were refused, and the current owner was accepted"
                 .to_owned(),
         )
@@ -740,15 +738,15 @@ fn max_age(spec: &WriteBoundarySpec) -> Duration {
 fn freshness(
     facts: &BoundaryVerdictInput<'_>,
     seen: &BoundaryEvidence,
-) -> Result<(), (&'static str, String)> {
+) -> Result<(), (Reason, String)> {
     let Some(proof) = &seen.proof else {
         return Err((
-            reason::PROOF_PENDING,
+            Reason::ProofPending,
             "not proven yet: the operator has not seen it refuse a former owner".into(),
         ));
     };
     if let Some(cause) = &proof.void {
-        return Err((reason::PROOF_VOID, cause.clone()));
+        return Err((Reason::ProofVoid, cause.clone()));
     }
 
     let age = facts.now.duration_since(proof.at);
@@ -758,7 +756,7 @@ fn freshness(
             "the last complete proof is dated {}, which is in the future: correct the operator's clock",
             proof.at
         );
-        return Err((reason::PROOF_EXPIRED, text));
+        return Err((Reason::ProofExpired, text));
     }
 
     if age > SignedDuration::try_from(max_age).unwrap_or(SignedDuration::MAX) {
@@ -767,7 +765,7 @@ fn freshness(
              fencedlock drill to find the cause",
             proof.at
         );
-        return Err((reason::PROOF_EXPIRED, text));
+        return Err((Reason::ProofExpired, text));
     }
 
     Ok(())

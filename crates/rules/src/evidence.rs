@@ -1,7 +1,7 @@
 //! Inputs for a write boundary's verdict: its observed behaviour and the state of its lock.
 
 use fencedlock_core::{
-    api::{Contract, FencedLockSpec, FencedLockStatus, WriteBoundarySpec, conditions::reason},
+    api::{Contract, FencedLockSpec, FencedLockStatus, Reason, WriteBoundarySpec},
     epoch::{Epoch, recorded::OwnerRecord},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -76,18 +76,18 @@ impl BoundaryEvidence {
 }
 
 /// The reasons that a backend or a withdrawal may give for a missing proof, instead of `Inconclusive`.
-pub const BACKEND_REASONS: [&str; 11] = [
-    reason::RECOVERY_REQUIRED,
-    reason::SIDE_EFFECT_NOT_ACCEPTED,
-    reason::NOT_SUPPORTED,
-    reason::NOT_ENROLLED,
-    reason::ACCOUNT_SHARED,
-    reason::HOLDER_POD_UNKNOWN,
-    reason::TOKEN_NOT_BOUND,
-    reason::NOT_ACTIVATED,
-    reason::DRAINING,
-    reason::GUARD_NOT_IN_FORCE,
-    reason::OPERATOR_UNINSTALLED,
+pub const BACKEND_REASONS: [Reason; 11] = [
+    Reason::RecoveryRequired,
+    Reason::SideEffectNotAccepted,
+    Reason::NotSupported,
+    Reason::NotEnrolled,
+    Reason::AccountShared,
+    Reason::HolderPodUnknown,
+    Reason::TokenNotBound,
+    Reason::NotActivated,
+    Reason::Draining,
+    Reason::GuardNotInForce,
+    Reason::OperatorUninstalled,
 ];
 
 /// The parts of a complete proof that the verdict needs.

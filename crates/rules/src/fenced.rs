@@ -9,9 +9,9 @@ use std::fmt;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fenced, FencedLockSpec, FencedLockStatus, LimitName, LockClass, Verdict,
-        WriteBoundaryStatus,
-        conditions::{ConditionDraft, Truth, lock as on_lock, reason},
+        BoundaryVerdict, Fenced, FencedLockSpec, FencedLockStatus, LimitName, LockClass, Reason,
+        Verdict, WriteBoundaryStatus,
+        conditions::{ConditionDraft, Truth, lock as on_lock},
     },
     util::text::{and_more, shorten},
 };
@@ -85,7 +85,7 @@ pub fn column(status: &FencedLockStatus) -> Option<String> {
 pub struct Fencing {
     pub fenced: Fenced,
     /// One of [`reason`].
-    pub reason: &'static str,
+    pub reason: Reason,
     pub message: String,
     /// The earliest expiry of a proof behind the result.
     pub until: Option<Timestamp>,
@@ -95,7 +95,7 @@ pub struct Fencing {
 
 impl Fencing {
     /// The result for a lock that is not fenced.
-    pub fn no(reason: &'static str, message: impl Into<String>) -> Self {
+    pub fn no(reason: Reason, message: impl Into<String>) -> Self {
         Self {
             fenced: Fenced::No,
             reason,
@@ -109,7 +109,7 @@ impl Fencing {
     pub fn state(&self) -> FencedState {
         FencedState {
             proven: self.fenced,
-            is_declared: self.reason == reason::RECEIVER_NOT_TESTED,
+            is_declared: self.reason == Reason::ReceiverNotTested,
         }
     }
 
@@ -218,16 +218,16 @@ pub fn boundary(
 }
 
 /// Whether a boundary with this reason has no current proof, although its guard is not known to be broken.
-fn lacks_only_proof(reason: &str) -> bool {
+fn lacks_only_proof(reason: Reason) -> bool {
     matches!(
         reason,
-        reason::PROOF_PENDING
-            | reason::PROOF_EXPIRED
-            | reason::PROOF_VOID
-            | reason::INCONCLUSIVE
-            | reason::DRAINING
-            | reason::BYPASS_FOUND
-            | reason::PLACEHOLDER_FOUND
+        Reason::ProofPending
+            | Reason::ProofExpired
+            | Reason::ProofVoid
+            | Reason::Inconclusive
+            | Reason::Draining
+            | Reason::BypassFound
+            | Reason::PlaceholderFound
     )
 }
 
@@ -236,7 +236,7 @@ struct BoundaryGroups {
     /// The boundaries with a current proof, each with its verdict without the limits that only leave gaps.
     guarded: Vec<RequiredBoundary>,
     /// The reason and message of each boundary that has no current proof.
-    unguarded: Vec<(&'static str, String)>,
+    unguarded: Vec<(Reason, String)>,
     /// The message of each receiver that is declared to refuse former owners itself.
     declared: Vec<String>,
     /// The stale writes that pass the guarded boundaries in ordinary operation.
@@ -276,8 +276,8 @@ fn group_boundaries(
             }
             (BoundaryLookup::Present(_), Some(found)) => {
                 may_all_refuse &= found.may_still_refuse;
-                let reason = if found.guard.reason == reason::RISK_ACCEPTED {
-                    reason::CANNOT_ENFORCE
+                let reason = if found.guard.reason == Reason::RiskAccepted {
+                    Reason::CannotEnforce
                 } else {
                     found.guard.reason
                 };
@@ -286,7 +286,7 @@ fn group_boundaries(
             _ => {
                 may_all_refuse = false;
                 unguarded.push((
-                    reason::BOUNDARY_MISSING,
+                    Reason::BoundaryMissing,
                     at("it is missing or cannot be read"),
                 ));
             }
@@ -334,7 +334,7 @@ pub fn evaluate(
         boundaries: &guarded,
         ..*facts
     });
-    if own.reason == reason::CONTRACT_TOO_WEAK {
+    if own.reason == Reason::ContractTooWeak {
         gaps.push(own.message);
     } else if own.verdict < Verdict::RiskAccepted {
         return Fencing::no(own.reason, own.message);
@@ -342,11 +342,11 @@ pub fn evaluate(
 
     gaps.extend(unguarded.into_iter().map(|(_, message)| message));
     let (fenced, reason, message) = match (summarize(&gaps), summarize(&declared)) {
-        (Some(gaps), _) => (Fenced::Partly, reason::PARTLY_FENCED, gaps),
-        (None, Some(declared)) => (Fenced::Partly, reason::RECEIVER_NOT_TESTED, declared),
+        (Some(gaps), _) => (Fenced::Partly, Reason::PartlyFenced, gaps),
+        (None, Some(declared)) => (Fenced::Partly, Reason::ReceiverNotTested, declared),
         (None, None) => (
             Fenced::Yes,
-            reason::ALL_BOUNDARIES_PROVEN,
+            Reason::AllBoundariesProven,
             "every write boundary is proven, and no limit admits stale writes in ordinary operation".into(),
         ),
     };
@@ -361,12 +361,12 @@ pub fn evaluate(
 }
 
 /// The reason and message for a lock that has no boundaries but the `declared` receivers.
-fn without_guard(facts: &LockVerdictInput<'_>, declared: &[String]) -> (&'static str, String) {
+fn without_guard(facts: &LockVerdictInput<'_>, declared: &[String]) -> (Reason, String) {
     // A fault of the lock itself defeats a receiver's check too.
     let own = lock::evaluate(facts);
     let fault = (own.verdict == Verdict::Invalid)
         .then_some((own.reason, own.message))
-        .or_else(|| Some((reason::TOKEN_NOT_ORDERED, lock::token_problem(facts)?)))
+        .or_else(|| Some((Reason::TokenNotOrdered, lock::token_problem(facts)?)))
         .or_else(|| {
             facts
                 .went_back
@@ -375,13 +375,13 @@ fn without_guard(facts: &LockVerdictInput<'_>, declared: &[String]) -> (&'static
 
     match (summarize(declared), fault) {
         (Some(_), Some(fault)) => fault,
-        (Some(declared), None) => (reason::RECEIVER_NOT_TESTED, declared),
+        (Some(declared), None) => (Reason::ReceiverNotTested, declared),
         (None, _) if facts.class == LockClass::EfficiencyOnly => (
-            reason::NOT_REQUIRED,
+            Reason::NotRequired,
             "an EfficiencyOnly lock needs no fence".to_owned(),
         ),
         (None, _) => (
-            reason::NO_BOUNDARY_REGISTERED,
+            Reason::NoBoundaryRegistered,
             "no write boundary is registered".to_owned(),
         ),
     }

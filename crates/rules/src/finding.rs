@@ -4,10 +4,7 @@
 //! `status.limits`, `status.problems` and the Events all derive from that list.
 
 use fencedlock_core::{
-    api::{
-        Fix, LimitName, Problem,
-        conditions::{MAX_MESSAGE, reason},
-    },
+    api::{Fix, LimitName, Problem, Reason, conditions::MAX_MESSAGE},
     util::text::and_more,
 };
 use serde_json::json;
@@ -17,7 +14,7 @@ use crate::SetupFault;
 /// One fact that the operator found about a boundary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    pub reason: Reason,
+    pub reason: FindingReason,
     pub subject: FindingSubject,
     /// The problem, its location and the remedy. No decision may depend on its words.
     pub message: String,
@@ -27,7 +24,7 @@ pub struct Finding {
 
 /// The kind of a finding, which decides its effect on the verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reason {
+pub enum FindingReason {
     /// Another lock's guard is installed on the same target.
     TargetShared,
     /// A probe's write was accepted although it must be refused.
@@ -62,7 +59,7 @@ pub enum Reason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Obstacle {
     /// `Inconclusive`, or one of [`BACKEND_REASONS`](crate::evidence::BACKEND_REASONS).
-    pub reason: &'static str,
+    pub reason: Reason,
     /// The mistake in the store's set-up that stopped the attempt, if there is one.
     pub fault: Option<SetupFault>,
 }
@@ -71,13 +68,13 @@ impl Obstacle {
     /// A step of the proof could not run.
     pub const fn failure(fault: Option<SetupFault>) -> Self {
         Self {
-            reason: reason::INCONCLUSIVE,
+            reason: Reason::Inconclusive,
             fault,
         }
     }
 
     /// A known state rules out a proof.
-    pub const fn named(reason: &'static str) -> Self {
+    pub const fn named(reason: Reason) -> Self {
         Self {
             reason,
             fault: None,
@@ -97,23 +94,23 @@ pub enum FindingSubject {
     OtherGuard(String),
 }
 
-impl Reason {
+impl FindingReason {
     /// The reason as a status shows it. Notes and orphaned guards have none.
     fn name(&self) -> Option<String> {
         let name = match self {
-            Self::TargetShared => reason::TARGET_SHARED,
-            Self::StaleWriteAccepted | Self::OwnerRefused => reason::PROBE_FAILED,
-            Self::GuardAltered => reason::GUARD_ALTERED,
-            Self::WriterBypass | Self::Bypass => reason::BYPASS_FOUND,
+            Self::TargetShared => Reason::TargetShared,
+            Self::StaleWriteAccepted | Self::OwnerRefused => Reason::ProbeFailed,
+            Self::GuardAltered => Reason::GuardAltered,
+            Self::WriterBypass | Self::Bypass => Reason::BypassFound,
             Self::Unfinished(obstacle) | Self::Unproven(obstacle) => obstacle.reason,
-            Self::NotDurable => reason::FENCE_NOT_DURABLE,
+            Self::NotDurable => Reason::FenceNotDurable,
             Self::Limit(name) => return Some(name.to_string()),
-            Self::CannotTerminate => reason::TERMINATION_UNAVAILABLE,
-            Self::Advisory(name) => name,
+            Self::CannotTerminate => Reason::TerminationUnavailable,
+            Self::Advisory(name) => return Some(name.clone()),
             Self::OrphanedGuard | Self::Note => return None,
         };
 
-        Some(name.to_owned())
+        Some(name.into())
     }
 
     /// Whether such a finding discards the last proof at once.
@@ -131,7 +128,7 @@ impl Reason {
 
 impl Finding {
     /// A finding about the whole boundary, without a fix.
-    pub fn new(reason: Reason, message: impl Into<String>) -> Self {
+    pub fn new(reason: FindingReason, message: impl Into<String>) -> Self {
         Self {
             reason,
             subject: FindingSubject::Boundary,
@@ -144,9 +141,9 @@ impl Finding {
     pub fn bypass(by_writer: bool, message: impl Into<String>) -> Self {
         Self::new(
             if by_writer {
-                Reason::WriterBypass
+                FindingReason::WriterBypass
             } else {
-                Reason::Bypass
+                FindingReason::Bypass
             },
             message,
         )
@@ -154,7 +151,7 @@ impl Finding {
 
     /// A limit whose message gives the cause. `status.problems` adds how to accept it.
     pub fn limit(name: LimitName, message: impl Into<String>) -> Self {
-        Self::new(Reason::Limit(name), message)
+        Self::new(FindingReason::Limit(name), message)
     }
 
     /// A limit whose message also says how to accept it.
@@ -164,7 +161,7 @@ impl Finding {
 
     /// A step of the proof that could not run.
     pub fn failed_check(message: impl Into<String>, fault: Option<SetupFault>) -> Self {
-        Self::new(Reason::Unproven(Obstacle::failure(fault)), message)
+        Self::new(FindingReason::Unproven(Obstacle::failure(fault)), message)
     }
 
     #[must_use]
@@ -192,21 +189,24 @@ impl Finding {
     /// The same entry of `status.problems`, without an effect on the verdict. A note becomes nothing.
     pub fn into_advisory(self) -> Option<Self> {
         Some(Self {
-            reason: Reason::Advisory(self.reason.name()?),
+            reason: FindingReason::Advisory(self.reason.name()?),
             ..self
         })
     }
 
     pub const fn is_bypass(&self) -> bool {
-        matches!(self.reason, Reason::WriterBypass | Reason::Bypass)
+        matches!(
+            self.reason,
+            FindingReason::WriterBypass | FindingReason::Bypass
+        )
     }
 
     pub const fn is_writer_bypass(&self) -> bool {
-        matches!(self.reason, Reason::WriterBypass)
+        matches!(self.reason, FindingReason::WriterBypass)
     }
 
     pub const fn limit_name(&self) -> Option<LimitName> {
-        if let Reason::Limit(name) = self.reason {
+        if let FindingReason::Limit(name) = self.reason {
             Some(name)
         } else {
             None
@@ -215,7 +215,9 @@ impl Finding {
 
     pub const fn obstacle(&self) -> Option<Obstacle> {
         match self.reason {
-            Reason::Unfinished(obstacle) | Reason::Unproven(obstacle) => Some(obstacle),
+            FindingReason::Unfinished(obstacle) | FindingReason::Unproven(obstacle) => {
+                Some(obstacle)
+            }
             _ => None,
         }
     }
@@ -228,7 +230,7 @@ impl Finding {
 
 impl From<Problem> for Finding {
     fn from(problem: Problem) -> Self {
-        Self::new(Reason::Advisory(problem.reason), problem.message).with_fix(problem.fix)
+        Self::new(FindingReason::Advisory(problem.reason), problem.message).with_fix(problem.fix)
     }
 }
 
@@ -255,7 +257,7 @@ impl Findings {
     }
 
     /// Adds a finding with this reason for each message, which may be an `Option`.
-    pub fn add(&mut self, reason: &Reason, messages: impl IntoIterator<Item = String>) {
+    pub fn add(&mut self, reason: &FindingReason, messages: impl IntoIterator<Item = String>) {
         self.extend(
             messages
                 .into_iter()
@@ -264,10 +266,10 @@ impl Findings {
     }
 
     pub fn add_notes(&mut self, notes: impl IntoIterator<Item = String>) {
-        self.add(&Reason::Note, notes);
+        self.add(&FindingReason::Note, notes);
     }
 
-    pub fn remove(&mut self, reason: &Reason) {
+    pub fn remove(&mut self, reason: &FindingReason) {
         self.retain(|finding| finding.reason != *reason);
     }
 
@@ -302,20 +304,20 @@ impl Findings {
         }
     }
 
-    pub fn all(&self, reason: &Reason) -> impl Iterator<Item = &Finding> {
+    pub fn all(&self, reason: &FindingReason) -> impl Iterator<Item = &Finding> {
         self.iter().filter(move |finding| finding.reason == *reason)
     }
 
-    pub fn first(&self, reason: &Reason) -> Option<&Finding> {
+    pub fn first(&self, reason: &FindingReason) -> Option<&Finding> {
         self.iter().find(|finding| finding.reason == *reason)
     }
 
-    pub fn has(&self, reason: &Reason) -> bool {
+    pub fn has(&self, reason: &FindingReason) -> bool {
         self.first(reason).is_some()
     }
 
     /// Joins as many messages with this reason as fit into a condition, and counts the others.
-    pub fn summary(&self, reason: &Reason) -> Option<String> {
+    pub fn summary(&self, reason: &FindingReason) -> Option<String> {
         const SEPARATOR: &str = "; also: ";
         const BYTES_FOR_COUNT: usize = 24;
 
@@ -343,18 +345,18 @@ impl Findings {
     }
 
     pub fn has_limit(&self, name: LimitName) -> bool {
-        self.has(&Reason::Limit(name))
+        self.has(&FindingReason::Limit(name))
     }
 
     /// Records that the attempt at a proof ended early.
     pub fn end_early(&mut self, obstacle: Obstacle, message: impl Into<String>) {
-        self.push(Finding::new(Reason::Unfinished(obstacle), message));
+        self.push(Finding::new(FindingReason::Unfinished(obstacle), message));
     }
 
     /// Why the attempt at a proof ended early, if it did.
     pub fn unfinished(&self) -> Option<&Finding> {
         self.iter()
-            .rfind(|finding| matches!(finding.reason, Reason::Unfinished(_)))
+            .rfind(|finding| matches!(finding.reason, FindingReason::Unfinished(_)))
     }
 
     /// Why there is no new proof. The latest cause replaces the earlier ones.
@@ -365,7 +367,7 @@ impl Findings {
     }
 
     /// The reason and message of [`Self::unproven`].
-    pub fn unproven_cause(&self) -> Option<(&'static str, &str)> {
+    pub fn unproven_cause(&self) -> Option<(Reason, &str)> {
         self.unproven()
             .map(|(obstacle, finding)| (obstacle.reason, finding.message.as_str()))
     }
@@ -373,7 +375,7 @@ impl Findings {
     /// The message, if the store may have lost commits. Unlike the other causes, it holds despite a fresh proof.
     pub fn required_recovery(&self) -> Option<&str> {
         self.unproven_cause()
-            .filter(|(cause, _)| *cause == reason::RECOVERY_REQUIRED)
+            .filter(|(cause, _)| *cause == Reason::RecoveryRequired)
             .map(|(_, text)| text)
     }
 
@@ -381,13 +383,13 @@ impl Findings {
     /// the advisories, and the obstacles that have a fix.
     pub fn problems(&self) -> Vec<Problem> {
         let is_listed = |finding: &&Finding| {
-            matches!(finding.reason, Reason::Advisory(_))
+            matches!(finding.reason, FindingReason::Advisory(_))
                 || finding.obstacle().is_some() && finding.fix.is_some()
         };
 
         let bypasses = self
-            .all(&Reason::WriterBypass)
-            .chain(self.all(&Reason::Bypass));
+            .all(&FindingReason::WriterBypass)
+            .chain(self.all(&FindingReason::Bypass));
         bypasses
             .chain(self.iter().filter(is_listed))
             .filter_map(Finding::problem)
@@ -436,7 +438,7 @@ mod tests {
         let mut findings =
             Findings::from_iter([Finding::bypass(false, "a"), Finding::bypass(true, "w")]);
         findings.advise(
-            ["a", "b"].map(|text| Problem::new(reason::BYPASS_FOUND, text).with_fix(fix.clone())),
+            ["a", "b"].map(|text| Problem::new(Reason::BypassFound, text).with_fix(fix.clone())),
         );
         let listed: Vec<_> = findings
             .problems()
@@ -459,11 +461,11 @@ mod tests {
     #[test]
     fn a_later_cause_does_not_hide_that_the_examination_ended_early() {
         let mut findings = Findings::default();
-        findings.end_early(Obstacle::named(reason::DRAINING), "draining");
+        findings.end_early(Obstacle::named(Reason::Draining), "draining");
         findings.push(Finding::failed_check("timeout", None));
         assert_eq!(
             findings.unproven_cause(),
-            Some((reason::INCONCLUSIVE, "timeout"))
+            Some((Reason::Inconclusive, "timeout"))
         );
         assert_eq!(findings.unfinished().unwrap().message, "draining");
     }

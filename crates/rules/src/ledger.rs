@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        Ledger, ShortDuration,
-        conditions::{ConditionDraft, Truth, boundary as on_boundary, reason},
+        Ledger, Reason, ShortDuration,
+        conditions::{ConditionDraft, Truth, boundary as on_boundary},
     },
     util::text::shorten,
 };
@@ -82,14 +82,14 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
         LedgerState::NotYet => {
             return finding(
                 Truth::Unknown,
-                reason::LEDGER_UNREAD,
+                Reason::LedgerUnread,
                 format!("the operator has not read ledger {table} yet"),
             );
         }
         LedgerState::Unreadable(error) => {
             return finding(
                 Truth::Unknown,
-                reason::LEDGER_UNREAD,
+                Reason::LedgerUnread,
                 format!("the operator cannot read ledger {table}: {error}"),
             );
         }
@@ -102,7 +102,7 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
              it in spec.postgres.tables of a WriteBoundary of the lock, mode Enforce, in the ledger's \
              database. If that boundary has only transactions, apply the output of fencedlock ledger print again"
         );
-        return finding(Truth::False, reason::LEDGER_NOT_FENCED, text);
+        return finding(Truth::False, Reason::LedgerNotFenced, text);
     }
 
     let after = ledger
@@ -110,17 +110,17 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
         .map_or_else(|| "15m".to_owned(), |after| after.to_string());
     if counts.overdue > 0 {
         let text = overdue_message(counts, &table, &after);
-        return finding(Truth::False, reason::OUTCOMES_UNKNOWN, text);
+        return finding(Truth::False, Reason::OutcomesUnknown, text);
     }
 
     if counts.repeated > 0 {
         let text = repeated_message(counts, &table);
-        return finding(Truth::False, reason::SENT_MORE_THAN_ONCE, text);
+        return finding(Truth::False, Reason::SentMoreThanOnce, text);
     }
 
     finding(
         Truth::True,
-        reason::RECONCILED,
+        Reason::Reconciled,
         format!(
             "no operation in ledger {table} has had an unknown outcome for longer than {after}"
         ),
@@ -199,30 +199,30 @@ mod tests {
             ..overdue.clone()
         };
         for (seen, expected) in [
-            (LedgerState::NotYet, (Truth::Unknown, reason::LEDGER_UNREAD)),
+            (LedgerState::NotYet, (Truth::Unknown, Reason::LedgerUnread)),
             (
                 LedgerState::Unreadable("gone".into()),
-                (Truth::Unknown, reason::LEDGER_UNREAD),
+                (Truth::Unknown, Reason::LedgerUnread),
             ),
             (
                 LedgerState::Counts(healthy.clone()),
-                (Truth::True, reason::RECONCILED),
+                (Truth::True, Reason::Reconciled),
             ),
             (
                 LedgerState::Counts(overdue.clone()),
-                (Truth::False, reason::OUTCOMES_UNKNOWN),
+                (Truth::False, Reason::OutcomesUnknown),
             ),
             (
                 LedgerState::Counts(repeated),
-                (Truth::False, reason::SENT_MORE_THAN_ONCE),
+                (Truth::False, Reason::SentMoreThanOnce),
             ),
             (
                 LedgerState::Counts(both),
-                (Truth::False, reason::OUTCOMES_UNKNOWN),
+                (Truth::False, Reason::OutcomesUnknown),
             ),
             (
                 LedgerState::Counts(unguarded),
-                (Truth::False, reason::LEDGER_NOT_FENCED),
+                (Truth::False, Reason::LedgerNotFenced),
             ),
         ] {
             let finding = reconciled(&LedgerFacts {

@@ -5,8 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryType, BoundaryVerdict, Contract, LockClass, TokenKind, Verdict,
-        conditions::{Truth, reason},
+        BoundaryType, BoundaryVerdict, Contract, LockClass, Reason, TokenKind, Verdict,
+        conditions::Truth,
         kinds::{DATABASE_EPOCHS_REMEDY, accepts_tokens},
     },
     util::text::and_more,
@@ -41,10 +41,10 @@ pub enum UnreadBoundaries {
 
 impl UnreadBoundaries {
     /// The reason of the verdict and the conditions that report it.
-    pub const fn reason(&self) -> &'static str {
+    pub const fn reason(&self) -> Reason {
         match self {
-            Self::Refused(_) => reason::FORBIDDEN,
-            Self::Failed(_) => reason::BOUNDARY_UNREADABLE,
+            Self::Refused(_) => Reason::Forbidden,
+            Self::Failed(_) => Reason::BoundaryUnreadable,
         }
     }
 }
@@ -88,7 +88,7 @@ pub struct OwnerUnique {
     /// share it are indistinguishable.
     pub status: Truth,
     /// One of [`reason`].
-    pub reason: &'static str,
+    pub reason: Reason,
     /// The condition's message.
     pub message: String,
 }
@@ -112,11 +112,11 @@ pub struct LockVerdictInput<'a> {
     /// The names of the boundaries that have not reached the current owner's epoch.
     pub behind: &'a [&'a str],
     /// The reason and message, if the current owner cannot get its epoch until a fault is fixed.
-    pub stuck: Option<(&'static str, &'a str)>,
+    pub stuck: Option<(Reason, &'a str)>,
     /// Whether the owner is a single run of a single process.
     pub owner: &'a OwnerUnique,
     /// The reason and message for `EpochMonotonic=False`, if epochs went backwards.
-    pub went_back: Option<(&'static str, &'a str)>,
+    pub went_back: Option<(Reason, &'a str)>,
 }
 
 /// The result of evaluating a lock.
@@ -125,7 +125,7 @@ pub struct LockEvaluation {
     /// The verdict.
     pub verdict: Verdict,
     /// One of [`reason`].
-    pub reason: &'static str,
+    pub reason: Reason,
     /// A description of the verdict, with the location and remedy of any problem.
     pub message: String,
     /// Whether the verdict meets the class.
@@ -140,7 +140,7 @@ pub struct LockEvaluation {
 }
 
 /// A verdict with its reason and message.
-type VerdictRow = (Verdict, &'static str, String);
+type VerdictRow = (Verdict, Reason, String);
 
 /// Evaluates a lock and returns its verdict.
 pub fn evaluate(facts: &LockVerdictInput<'_>) -> LockEvaluation {
@@ -192,8 +192,8 @@ fn present(required: &RequiredBoundary) -> Option<&PresentBoundary> {
 }
 
 /// Whether a proof is missing for a reason that ends without intervention.
-pub(crate) fn is_pending(reason: &str) -> bool {
-    matches!(reason, reason::PROOF_PENDING | reason::DRAINING)
+pub(crate) fn is_pending(reason: Reason) -> bool {
+    matches!(reason, Reason::ProofPending | Reason::Draining)
 }
 
 fn is_passing(boundary: &PresentBoundary) -> bool {
@@ -235,13 +235,13 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let row = |reason, message| Some((Verdict::Invalid, reason, message));
     if let Some(error) = facts.field_errors.first() {
         return row(
-            reason::FIELD_INVALID,
+            Reason::FieldInvalid,
             format!("{error}{}", and_more(facts.field_errors.len() - 1)),
         );
     }
 
     if let Some(message) = never_activated_message(facts) {
-        return row(reason::COORDINATOR_GETS_NO_GRANTS, message);
+        return row(Reason::CoordinatorGetsNoGrants, message);
     }
 
     if let Some(older) = facts.lease_shared_with {
@@ -249,7 +249,7 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
             "FencedLock {older:?} uses the same Lease and is older (by creation, then by name), so this \
              one gets no epochs: give each lock a Lease of its own, or delete one"
         );
-        return row(reason::LEASE_SHARED, message);
+        return row(Reason::LeaseShared, message);
     }
 
     let malformed = facts.boundaries.iter().find_map(|r| match &r.found {
@@ -257,14 +257,14 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         _ => None,
     });
     if let Some(message) = malformed {
-        return row(reason::BOUNDARY_INVALID, message);
+        return row(Reason::BoundaryInvalid, message);
     }
 
     let invalid = with_verdict(facts, BoundaryVerdict::Invalid);
     (!invalid.is_empty()).then(|| {
         (
             Verdict::Invalid,
-            reason::BOUNDARY_INVALID,
+            Reason::BoundaryInvalid,
             describe_first(&invalid),
         )
     })
@@ -306,7 +306,7 @@ fn not_required(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     (facts.class == LockClass::EfficiencyOnly).then(|| {
         (
             Verdict::NotRequired,
-            reason::NOT_REQUIRED,
+            Reason::NotRequired,
             message.to_owned(),
         )
     })
@@ -317,7 +317,7 @@ fn violated(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     (!violated.is_empty()).then(|| {
         (
             Verdict::Violated,
-            reason::BOUNDARY_VIOLATED,
+            Reason::BoundaryViolated,
             describe_first(&violated),
         )
     })
@@ -337,7 +337,7 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
                 .to_owned(),
         };
         return row(
-            reason::NO_BOUNDARY_REGISTERED,
+            Reason::NoBoundaryRegistered,
             format!(
                 "no write boundary is registered, so a former owner can still corrupt data: {remedy}"
             ),
@@ -345,19 +345,19 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     }
 
     if let Some(message) = missing_boundary_message(facts.boundaries) {
-        return row(reason::BOUNDARY_MISSING, message);
+        return row(Reason::BoundaryMissing, message);
     }
 
     let cannot = with_verdict(facts, BoundaryVerdict::CannotEnforce);
     let (expired, never): (Vec<_>, Vec<_>) = cannot
         .into_iter()
-        .partition(|(_, b)| b.judgement.reason == reason::RISK_ACCEPTANCE_EXPIRED);
+        .partition(|(_, b)| b.judgement.reason == Reason::RiskAcceptanceExpired);
     if !never.is_empty() {
-        return row(reason::CANNOT_ENFORCE, describe_first(&never));
+        return row(Reason::CannotEnforce, describe_first(&never));
     }
 
     if let Some(message) = token_problem(facts) {
-        return row(reason::TOKEN_NOT_ORDERED, message);
+        return row(Reason::TokenNotOrdered, message);
     }
 
     let weak = facts.boundaries.iter().find_map(|r| {
@@ -371,13 +371,13 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
              first write",
             facts.contract
         );
-        return row(reason::CONTRACT_TOO_WEAK, message);
+        return row(Reason::ContractTooWeak, message);
     }
 
     (!expired.is_empty()).then(|| {
         (
             Verdict::Unenforced,
-            reason::RISK_ACCEPTANCE_EXPIRED,
+            Reason::RiskAcceptanceExpired,
             describe_first(&expired),
         )
     })
@@ -445,37 +445,37 @@ pub fn missing_boundary_message(boundaries: &[RequiredBoundary]) -> Option<Strin
 }
 
 /// Whether a lock's reason comes from one of its boundaries, whose status has the details.
-pub fn is_boundary_reason(reason: &str) -> bool {
+pub fn is_boundary_reason(reason: Reason) -> bool {
     let boundary_reasons = [
-        reason::BOUNDARY_INVALID,
-        reason::BOUNDARY_VIOLATED,
-        reason::BOUNDARY_MISSING,
-        reason::CANNOT_ENFORCE,
-        reason::RISK_ACCEPTANCE_EXPIRED,
+        Reason::BoundaryInvalid,
+        Reason::BoundaryViolated,
+        Reason::BoundaryMissing,
+        Reason::CannotEnforce,
+        Reason::RiskAcceptanceExpired,
     ];
     boundary_reasons.contains(&reason) || UNPROVEN_ORDER.contains(&reason)
 }
 
 /// The reasons of unproven boundaries, in order of precedence.
-const UNPROVEN_ORDER: &[&str] = &[
-    reason::RECOVERY_REQUIRED,
-    reason::BACKEND_NOT_IMPLEMENTED,
-    reason::SIDE_EFFECT_NOT_ACCEPTED,
-    reason::NOT_ENROLLED,
-    reason::ACCOUNT_SHARED,
-    reason::PROOF_PENDING,
-    reason::DRAINING,
-    reason::OBSERVING,
-    reason::PROOF_EXPIRED,
-    reason::PROOF_VOID,
-    reason::PROBE_FAILED,
-    reason::INCONCLUSIVE,
-    reason::NOT_ACTIVATED,
-    reason::BYPASS_FOUND,
-    reason::PLACEHOLDER_FOUND,
-    reason::FENCE_NOT_DURABLE,
-    reason::NO_CLAIM_SEEN,
-    reason::LIMIT_NOT_ACCEPTED,
+const UNPROVEN_ORDER: &[Reason] = &[
+    Reason::RecoveryRequired,
+    Reason::BackendNotImplemented,
+    Reason::SideEffectNotAccepted,
+    Reason::NotEnrolled,
+    Reason::AccountShared,
+    Reason::ProofPending,
+    Reason::Draining,
+    Reason::Observing,
+    Reason::ProofExpired,
+    Reason::ProofVoid,
+    Reason::ProbeFailed,
+    Reason::Inconclusive,
+    Reason::NotActivated,
+    Reason::BypassFound,
+    Reason::PlaceholderFound,
+    Reason::FenceNotDurable,
+    Reason::NoClaimSeen,
+    Reason::LimitNotAccepted,
 ];
 
 /// The verdict for a lock whose boundaries, epochs or owner are in doubt.
@@ -511,7 +511,7 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         .iter()
         .any(|r| present(r).is_some_and(|p| p.by_pod));
     // Without an owner, the boundaries admit at most the last one, so there is no process to identify.
-    let is_unclear = facts.owner.status != Truth::True && facts.owner.reason != reason::NOBODY;
+    let is_unclear = facts.owner.status != Truth::True && facts.owner.reason != Reason::Nobody;
     (by_pod && is_unclear).then(|| {
         let message = format!(
             "a boundary identifies owners by pod, and the operator does not know which process owns the \
@@ -542,7 +542,7 @@ fn unproven_boundaries(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
 }
 
 /// The position of a reason in [`UNPROVEN_ORDER`]. Other reasons come last.
-fn unproven_rank(reason: &str) -> usize {
+fn unproven_rank(reason: Reason) -> usize {
     UNPROVEN_ORDER
         .iter()
         .position(|r| *r == reason)
@@ -554,7 +554,7 @@ fn accepted_or_enforced(facts: &LockVerdictInput<'_>) -> VerdictRow {
     if accepted.is_empty() {
         let message =
             "every write boundary refused a former owner in its last complete proof".to_owned();
-        return (Verdict::Enforced, reason::ALL_BOUNDARIES_PROVEN, message);
+        return (Verdict::Enforced, Reason::AllBoundariesProven, message);
     }
 
     // List accepted and proven boundaries separately: a proof of one boundary does not cover another.
@@ -563,7 +563,7 @@ fn accepted_or_enforced(facts: &LockVerdictInput<'_>) -> VerdictRow {
 
     (
         Verdict::RiskAccepted,
-        reason::RISK_ACCEPTED,
+        Reason::RiskAccepted,
         format!("{}{others}{proven}", describe_first(&accepted[..1])),
     )
 }

@@ -5,10 +5,7 @@
 //! unconfirmed case is reported as `Unknown`.
 
 use fencedlock_core::{
-    api::{
-        Identity,
-        conditions::{Truth, reason},
-    },
+    api::{Identity, Reason, conditions::Truth},
     epoch::{
         Holder,
         pod::{PodView, RunState},
@@ -75,13 +72,13 @@ pub fn evaluate(
     requirements: &PodRequirements,
 ) -> OwnerUnique {
     let Some(holder) = holder else {
-        return unknown(reason::NOBODY, "the lock has no owner".into());
+        return unknown(Reason::Nobody, "the lock has no owner".into());
     };
 
     let name = shorten(holder.as_str(), 80);
     if grant.is_some_and(|grant| grant.same_holder_steps >= MAX_SAME_HOLDER_STEPS) {
         return unknown(
-            reason::COUNTER_UNRELIABLE,
+            Reason::CounterUnreliable,
             format!(
                 "the client of {name:?} rewrites leaseTransitions and acquireTime while it holds the \
                  Lease, so the operator cannot detect an intervening owner: use a client that leaves both \
@@ -92,7 +89,7 @@ pub fn evaluate(
 
     if identity == Identity::Opaque {
         return unknown(
-            reason::OPAQUE,
+            Reason::Opaque,
             format!(
                 "{name:?} is declared opaque, so the operator cannot distinguish two processes with this \
                  identity"
@@ -115,14 +112,14 @@ fn evaluate_pod(
 
     match pod {
         PodRead::NotSought => unknown(
-            reason::NOT_A_POD,
+            Reason::NotAPod,
             format!(
                 "{name:?} is neither a pod's name nor <pod>_<suffix>: use the pod's name, so that the \
                  operator can distinguish processes"
             ),
         ),
         PodRead::Missing if grant.is_some_and(|grant| grant.term.pod_uid.is_some()) => unknown(
-            reason::HOLDER_GONE,
+            Reason::HolderGone,
             format!(
                 "the pod of {name:?}, which owned the lock, is gone, or spec.coordinator.lease.podNamespace \
                  was changed since. The next owner gets its epoch once the Lease has expired and it \
@@ -130,7 +127,7 @@ fn evaluate_pod(
             ),
         ),
         PodRead::Missing => unknown(
-            reason::NOT_A_POD,
+            Reason::NotAPod,
             format!(
                 "there is no pod {:?}: if the owners' pods run in another namespace, set \
                  spec.coordinator.lease.podNamespace",
@@ -138,25 +135,25 @@ fn evaluate_pod(
             ),
         ),
         PodRead::Forbidden(permission) => unknown(
-            reason::FORBIDDEN,
+            Reason::Forbidden,
             format!(
                 "the operator may not {permission}, so it cannot distinguish two processes with this \
                  identity: grant it that permission"
             ),
         ),
         PodRead::Unreadable(cause) => unknown(
-            reason::POD_UNREADABLE,
+            Reason::PodUnreadable,
             format!("the operator could not read the pod of {name:?}: {cause}"),
         ),
         PodRead::Found(_) if grant.is_some_and(|grant| grant.term.pod_uid.is_none()) => unknown(
-            reason::POD_NOT_RECORDED,
+            Reason::PodNotRecorded,
             format!(
                 "the pod of {name:?} was not known when its epoch was granted, so it may be a successor \
                  with the same name. The pod is recorded from the next term on"
             ),
         ),
         PodRead::Found(pod) if requirements.is_needed && !pod.has_bound_token => unknown(
-            reason::TOKEN_NOT_BOUND,
+            Reason::TokenNotBound,
             format!(
                 "the pod of {name:?} mounts no token that is bound to it, so the API server refuses its \
                  writes: use the token that the kubelet projects (automountServiceAccountToken), not one \
@@ -168,7 +165,7 @@ fn evaluate_pod(
 }
 
 /// The condition with the status `Unknown`.
-const fn unknown(reason: &'static str, message: String) -> OwnerUnique {
+const fn unknown(reason: Reason, message: String) -> OwnerUnique {
     OwnerUnique {
         status: Truth::Unknown,
         reason,
@@ -242,7 +239,7 @@ fn check_restarts(
     match restarted {
         Some((container, at)) => OwnerUnique {
             status: Truth::Unknown,
-            reason: reason::CONTAINER_RESTARTED,
+            reason: Reason::ContainerRestarted,
             message: format!(
                 "container {container:?} of the owner's pod was started at {at}, after the lock was \
                  acquired. If it is the owner, writes from before its restart may still be in flight. Delete \
@@ -252,7 +249,7 @@ fn check_restarts(
         },
         None => OwnerUnique {
             status: Truth::True,
-            reason: reason::ONE_PROCESS,
+            reason: Reason::OneProcess,
             message: format!("{name:?} is one pod, and none of its containers was restarted since"),
         },
     }
@@ -326,42 +323,42 @@ mod tests {
             (
                 "one pod",
                 evaluate(Identity::Auto, &usual, &pod(80)),
-                (Truth::True, reason::ONE_PROCESS),
+                (Truth::True, Reason::OneProcess),
             ),
             (
                 "started in the second of acquisition",
                 evaluate(Identity::Auto, &usual, &pod(90)),
-                (Truth::True, reason::ONE_PROCESS),
+                (Truth::True, Reason::OneProcess),
             ),
             (
                 "restarted",
                 evaluate(Identity::Auto, &usual, &pod(91)),
-                (Truth::Unknown, reason::CONTAINER_RESTARTED),
+                (Truth::Unknown, Reason::ContainerRestarted),
             ),
             (
                 "no acquireTime",
                 evaluate(Identity::Auto, &grant(None, 0), &pod(101)),
-                (Truth::Unknown, reason::CONTAINER_RESTARTED),
+                (Truth::Unknown, Reason::ContainerRestarted),
             ),
             (
                 "opaque",
                 evaluate(Identity::Opaque, &usual, &PodRead::NotSought),
-                (Truth::Unknown, reason::OPAQUE),
+                (Truth::Unknown, Reason::Opaque),
             ),
             (
                 "free text",
                 evaluate(Identity::Auto, &usual, &PodRead::NotSought),
-                (Truth::Unknown, reason::NOT_A_POD),
+                (Truth::Unknown, Reason::NotAPod),
             ),
             (
                 "the pod is gone",
                 evaluate(Identity::Auto, &usual, &PodRead::Missing),
-                (Truth::Unknown, reason::HOLDER_GONE),
+                (Truth::Unknown, Reason::HolderGone),
             ),
             (
                 "never a pod",
                 evaluate(Identity::Auto, &never, &PodRead::Missing),
-                (Truth::Unknown, reason::NOT_A_POD),
+                (Truth::Unknown, Reason::NotAPod),
             ),
             (
                 "forbidden",
@@ -370,12 +367,12 @@ mod tests {
                     &usual,
                     &PodRead::Forbidden("get pods".into()),
                 ),
-                (Truth::Unknown, reason::FORBIDDEN),
+                (Truth::Unknown, Reason::Forbidden),
             ),
             (
                 "counter",
                 evaluate(Identity::Auto, &grant(Some(90), 3), &pod(80)),
-                (Truth::Unknown, reason::COUNTER_UNRELIABLE),
+                (Truth::Unknown, Reason::CounterUnreliable),
             ),
         ] {
             assert_eq!(actual, expected, "{case}");
@@ -390,7 +387,7 @@ mod tests {
                 &PodRequirements::default()
             )
             .reason,
-            reason::NOBODY
+            Reason::Nobody
         );
     }
 
@@ -429,9 +426,9 @@ mod tests {
             )
             .reason
         };
-        assert_eq!(evaluate(false, true, &[]), reason::TOKEN_NOT_BOUND);
-        assert_eq!(evaluate(false, false, &[]), reason::CONTAINER_RESTARTED);
-        assert_eq!(evaluate(true, true, &[]), reason::CONTAINER_RESTARTED);
-        assert_eq!(evaluate(true, true, &["proxy"]), reason::ONE_PROCESS);
+        assert_eq!(evaluate(false, true, &[]), Reason::TokenNotBound);
+        assert_eq!(evaluate(false, false, &[]), Reason::ContainerRestarted);
+        assert_eq!(evaluate(true, true, &[]), Reason::ContainerRestarted);
+        assert_eq!(evaluate(true, true, &["proxy"]), Reason::OneProcess);
     }
 }

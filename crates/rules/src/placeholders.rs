@@ -141,9 +141,7 @@ fn error(path: String) -> FieldError {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{
-        BoundaryVerdict, Contract, LimitName, REASON_TO_WRITE, conditions::reason,
-    };
+    use fencedlock_core::api::{BoundaryVerdict, Contract, LimitName, REASON_TO_WRITE, Reason};
     use k8s_openapi::jiff::Timestamp;
     use serde_json::{Value, json};
 
@@ -181,7 +179,7 @@ mod tests {
     }
 
     /// The verdict of a boundary whose probes have passed, and which has a limit.
-    fn verdict(exemption: &str, accepted_by: &str) -> (BoundaryVerdict, &'static str) {
+    fn verdict(exemption: &str, accepted_by: &str) -> (BoundaryVerdict, Reason) {
         let spec: Value = json!({"lockRef": {"name": "a"}, "type": "Redis", "mode": "Enforce",
             "redis": {"keys": ["k"], "exemptUsers": [{"user": "dba", "reason": exemption}]},
             "riskAcceptance": {"covers": ["FailoverMayForget"], "acceptedBy": accepted_by, "reason": "r",
@@ -217,11 +215,11 @@ mod tests {
         );
         assert_eq!(
             verdict(REASON_TO_WRITE, "team"),
-            (BoundaryVerdict::Unproven, reason::PLACEHOLDER_FOUND)
+            (BoundaryVerdict::Unproven, Reason::PlaceholderFound)
         );
         assert_eq!(
             verdict("break-glass", "TODO: the team"),
-            (BoundaryVerdict::Unproven, reason::LIMIT_NOT_ACCEPTED)
+            (BoundaryVerdict::Unproven, Reason::LimitNotAccepted)
         );
     }
 }

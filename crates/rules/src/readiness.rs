@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryType, FencedLockStatus, LimitName, Observed, ObservedWriter, ProofSchedule,
+        BoundaryType, FencedLockStatus, LimitName, Observed, ObservedWriter, ProofSchedule, Reason,
         ServiceAccountBoundary, UnlistedWriters, Verdict, WriteBoundary, WriteBoundaryStatus,
-        conditions::{boundary as on_boundary, find, reason},
+        conditions::{boundary as on_boundary, find},
         kinds::ObserveBehaviour,
     },
     util::text::{age, examples},
@@ -65,7 +65,7 @@ pub fn assess(input: &ReadinessInput<'_>) -> Option<Readiness> {
     let has_bypass = boundary
         .status
         .as_ref()
-        .is_some_and(|status| status.reason.as_deref() == Some(reason::BYPASS_FOUND));
+        .is_some_and(|status| status.reason() == Some(Reason::BypassFound));
 
     Some(match readiness {
         Readiness::Safe(_) if has_bypass => Readiness::Unknown(
@@ -92,8 +92,8 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
     let message =
         |type_| find(&status.conditions, type_).map(|condition| condition.message.clone());
     if !matches!(
-        status.reason.as_deref(),
-        Some(reason::OBSERVING | reason::BYPASS_FOUND)
+        status.reason(),
+        Some(Reason::Observing | Reason::BypassFound)
     ) {
         return Err(message(on_boundary::PROVEN).unwrap_or_default());
     }
@@ -109,7 +109,7 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
 
 fn from_observation(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
     let mut problems = status.problems.iter();
-    if problems.any(|problem| problem.reason == reason::TARGET_SHARED) {
+    if problems.any(|problem| problem.reason == Reason::TargetShared) {
         return Readiness::Unknown(
             "another lock's workers write its tables with the same role (TargetShared): fix that first".to_owned(),
         );

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, ProofSchedule, Verdict,
+        BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, ProofSchedule, Reason, Verdict,
         WriteBoundary, WriteBoundaryStatus,
-        conditions::{Truth, boundary as on_boundary, find, lock as on_lock, reason},
+        conditions::{Truth, boundary as on_boundary, find, lock as on_lock},
     },
     util::text::age,
 };
@@ -22,7 +22,7 @@ use super::{
 use crate::recorded_findings::from_status;
 
 /// The boundaries whose recorded verdict has expired, each with the reason that applies now.
-pub type Expired = BTreeMap<String, &'static str>;
+pub type Expired = BTreeMap<String, Reason>;
 
 /// The lock's status without the good verdicts whose proof or risk acceptance has expired by `now`.
 pub fn as_of(
@@ -81,7 +81,7 @@ pub fn as_of(
             "{MAY_STILL_REFUSE}: a proof behind the recorded status has expired or cannot be read; check that the \
              operator runs"
         );
-        let was_fenced = Withdrawal::undated(reason::PROOF_EXPIRED, &message).fenced(&mut status);
+        let was_fenced = Withdrawal::undated(Reason::ProofExpired, &message).fenced(&mut status);
         status.may_still_refuse |= was_fenced;
     }
 
@@ -115,17 +115,16 @@ fn has_current_proofs(
                 && boundary
                     .status
                     .as_ref()
-                    .is_some_and(|own| own.reason.as_deref() == Some(reason::PROOF_EXPIRED));
+                    .is_some_and(|own| own.reason() == Some(Reason::ProofExpired));
             is_recorded
-                || expiry(boundary, now)
-                    .is_none_or(|(_, reason, _)| reason != reason::PROOF_EXPIRED)
+                || expiry(boundary, now).is_none_or(|(_, reason, _)| reason != Reason::ProofExpired)
         })
 }
 
 /// The reason why a recorded status no longer holds. A withdrawal changes no epoch, grant or fence.
 #[derive(Clone, Copy, Debug)]
 pub struct Withdrawal<'a> {
-    pub reason: &'static str,
+    pub reason: Reason,
     pub message: &'a str,
     /// The time of the conditions' transition.
     pub since: Timestamp,
@@ -133,7 +132,7 @@ pub struct Withdrawal<'a> {
 
 impl<'a> Withdrawal<'a> {
     /// A withdrawal whose cause began at an unknown time.
-    pub const fn undated(reason: &'static str, message: &'a str) -> Self {
+    pub const fn undated(reason: Reason, message: &'a str) -> Self {
         Self {
             reason,
             message,
@@ -164,7 +163,7 @@ impl<'a> Withdrawal<'a> {
     /// Makes a boundary `Unproven`.
     pub fn boundary(self, status: &mut WriteBoundaryStatus) {
         status.verdict = Some(BoundaryVerdict::Unproven);
-        status.reason = Some(self.reason.to_owned());
+        status.reason = Some(self.reason.into());
         status.contract = None;
         self.condition(&mut status.conditions, on_boundary::PROVEN);
     }
@@ -176,7 +175,7 @@ impl<'a> Withdrawal<'a> {
             .find(|condition| condition.type_ == type_)
         {
             Truth::False.as_str().clone_into(&mut condition.status);
-            self.reason.clone_into(&mut condition.reason);
+            condition.reason = self.reason.into();
             self.message.clone_into(&mut condition.message);
             condition.last_transition_time.0 = self.since;
         }
@@ -186,7 +185,7 @@ impl<'a> Withdrawal<'a> {
     fn verdict(self, status: &mut FencedLockStatus, verdict: Verdict) {
         if status.verdict >= Some(Verdict::RiskAccepted) {
             status.verdict = Some(verdict);
-            status.reason = Some(self.reason.to_owned());
+            status.reason = Some(self.reason.into());
             for type_ in [on_lock::COMPLIANT, on_lock::BOUNDARY_ENFORCED] {
                 self.condition(&mut status.conditions, type_);
             }
@@ -222,7 +221,7 @@ pub fn explanation<'a>(status: &'a FencedLockStatus, condition: &'a Condition) -
     let may_refer = match condition.type_.as_str() {
         on_lock::FENCED => !status.may_still_refuse,
         on_lock::BOUNDARY_REGISTERED | on_lock::BOUNDARY_ENFORCED => true,
-        _ => condition.reason == reason::MALFORMED,
+        _ => condition.reason == Reason::Malformed,
     };
     let has_own_message = !may_refer || Truth::of(&condition.status) == Truth::True;
     let compliant = find(&status.conditions, on_lock::COMPLIANT)
@@ -232,14 +231,14 @@ pub fn explanation<'a>(status: &'a FencedLockStatus, condition: &'a Condition) -
 }
 
 /// The verdict, reason and message that replace a boundary's outdated verdict.
-type Expiry = (BoundaryVerdict, &'static str, String);
+type Expiry = (BoundaryVerdict, Reason, String);
 
 /// The verdict of a boundary after a [`Withdrawal`], which its lock's status may not show.
 fn withdrawn(status: &WriteBoundaryStatus) -> Option<Expiry> {
-    let reasons = [reason::GUARD_NOT_IN_FORCE, reason::OPERATOR_UNINSTALLED];
+    let reasons = [Reason::GuardNotInForce, Reason::OperatorUninstalled];
     let reason = reasons
         .into_iter()
-        .find(|reason| status.reason.as_deref() == Some(reason))?;
+        .find(|reason| status.reason() == Some(*reason))?;
 
     let message =
         find(&status.conditions, on_boundary::PROVEN).map(|condition| condition.message.clone());
@@ -272,7 +271,7 @@ fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {
 
     let has_expired = matches!(
         evaluation.reason,
-        reason::PROOF_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRED | reason::LIMIT_NOT_ACCEPTED
+        Reason::ProofExpired | Reason::RiskAcceptanceExpired | Reason::LimitNotAccepted
     );
     has_expired.then_some((evaluation.verdict, evaluation.reason, evaluation.message))
 }
@@ -284,6 +283,6 @@ fn expiry_by_default(proven_at: Timestamp, now: Timestamp) -> Option<Expiry> {
             "it cannot be read, and the proof is {} old, which exceeds the default maxAge",
             age(proven_at, now)
         );
-        (BoundaryVerdict::Unproven, reason::PROOF_EXPIRED, message)
+        (BoundaryVerdict::Unproven, Reason::ProofExpired, message)
     })
 }

@@ -1,13 +1,13 @@
 //! Recovers findings from a boundary's stored status.
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Contract, Limit, Proof, WriteBoundaryStatus,
-    conditions::{boundary as on_boundary, find, reason},
+    BoundaryVerdict, Contract, Limit, Proof, Reason, WriteBoundaryStatus,
+    conditions::{boundary as on_boundary, find},
 };
 
 use crate::{
     evidence::{BACKEND_REASONS, BoundaryEvidence, ProofSummary, REFUSED_TAKES_THRESHOLD},
-    finding::{Finding, Findings, Obstacle, Reason},
+    finding::{Finding, FindingReason, Findings, Obstacle},
 };
 
 /// Recovers the findings from a status, for a process that has not tested the boundary yet. Also returns
@@ -33,10 +33,10 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     };
 
     let verdict = status.verdict;
-    let reason = status.reason.as_deref().unwrap_or_default();
-    evidence.is_unfenced = reason == reason::NOT_ACTIVATED && evidence.fence.is_none();
+    let reason = status.reason();
+    evidence.is_unfenced = reason == Some(Reason::NotActivated) && evidence.fence.is_none();
     if find(&status.conditions, on_boundary::ACTIVATED)
-        .is_some_and(|condition| condition.reason == reason::TAKES_REFUSED)
+        .is_some_and(|condition| condition.reason == Reason::TakesRefused)
     {
         evidence.refused_takes = REFUSED_TAKES_THRESHOLD;
     }
@@ -44,7 +44,9 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     let is_other_generation = |proof: &Proof| {
         proof.generation.is_some() && proof.generation != status.observed_generation
     };
-    if reason == reason::PROOF_PENDING || status.proof.as_ref().is_some_and(is_other_generation) {
+    if reason == Some(Reason::ProofPending)
+        || status.proof.as_ref().is_some_and(is_other_generation)
+    {
         evidence.proof = None;
     }
 
@@ -52,30 +54,32 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     if let Some(proof) = evidence
         .proof
         .as_mut()
-        .filter(|_| matches!(reason, reason::PROOF_VOID | reason::INCONCLUSIVE))
+        .filter(|_| matches!(reason, Some(Reason::ProofVoid | Reason::Inconclusive)))
     {
-        proof.void = text.clone().or_else(|| Some(reason.to_owned()));
+        proof.void = text.clone().or_else(|| status.reason.clone());
     }
 
     let found = match (verdict, reason) {
         (Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted), _) => {
             return (evidence, true);
         }
-        (Some(BoundaryVerdict::Violated), reason::PROBE_FAILED) => Reason::StaleWriteAccepted,
-        (Some(BoundaryVerdict::Violated), reason::BYPASS_FOUND) => Reason::WriterBypass,
-        (_, reason::GUARD_ALTERED) => Reason::GuardAltered,
-        (_, reason::PROBE_FAILED) => Reason::OwnerRefused,
-        (_, reason::BYPASS_FOUND) => Reason::Bypass,
-        (_, reason::FENCE_NOT_DURABLE) => Reason::NotDurable,
-        (_, reason::TARGET_SHARED) => Reason::TargetShared,
-        (_, reason::INCONCLUSIVE) => Reason::Unproven(Obstacle::failure(None)),
+        (Some(BoundaryVerdict::Violated), Some(Reason::ProbeFailed)) => {
+            FindingReason::StaleWriteAccepted
+        }
+        (Some(BoundaryVerdict::Violated), Some(Reason::BypassFound)) => FindingReason::WriterBypass,
+        (_, Some(Reason::GuardAltered)) => FindingReason::GuardAltered,
+        (_, Some(Reason::ProbeFailed)) => FindingReason::OwnerRefused,
+        (_, Some(Reason::BypassFound)) => FindingReason::Bypass,
+        (_, Some(Reason::FenceNotDurable)) => FindingReason::NotDurable,
+        (_, Some(Reason::TargetShared)) => FindingReason::TargetShared,
+        (_, Some(Reason::Inconclusive)) => FindingReason::Unproven(Obstacle::failure(None)),
         // `NotActivated` is derived from the fence again.
-        _ if let Some(reason) = BACKEND_REASONS.into_iter().find(|known| *known == reason)
-            && reason != reason::NOT_ACTIVATED =>
+        (_, Some(reason))
+            if BACKEND_REASONS.contains(&reason) && reason != Reason::NotActivated =>
         {
             evidence.proof = None;
             text.get_or_insert_default();
-            Reason::Unproven(Obstacle::named(reason))
+            FindingReason::Unproven(Obstacle::named(reason))
         }
         _ => return (evidence, false),
     };

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use fencedlock_core::{
-    api::{Fix, Problem, RefusalCause, RefusalGroup, SqlTables, WriteBoundary, conditions::reason},
+    api::{Fix, Problem, Reason, RefusalCause, RefusalGroup, SqlTables, WriteBoundary},
     epoch::Epoch,
     util::text::plural,
 };
@@ -158,7 +158,7 @@ pub fn lockout(
         Fix::spec(&json!({"mode": "Observe"})).map(|fix| fix.with_caution(STOPS_ENFORCING))
     });
     Some((
-        Problem::new(reason::WRITES_WITHOUT_CLAIM, message).with_fix(fix),
+        Problem::new(Reason::WritesWithoutClaim, message).with_fix(fix),
         until,
     ))
 }

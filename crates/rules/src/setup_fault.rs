@@ -1,6 +1,6 @@
 //! The mistakes in a store's set-up that have a remedy of their own.
 
-use fencedlock_core::api::conditions::reason;
+use fencedlock_core::api::Reason;
 
 /// What a user has to correct before the operator can use a store. An outage is none of these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,17 +24,17 @@ pub enum SetupFault {
 
 impl SetupFault {
     /// The reason in `status.problems`.
-    pub const fn reason(self) -> &'static str {
+    pub const fn reason(self) -> Reason {
         match self {
-            Self::SecretForbidden => reason::SECRET_FORBIDDEN,
-            Self::SecretMissing => reason::SECRET_MISSING,
-            Self::SecretKeyMissing => reason::SECRET_KEY_MISSING,
-            Self::ConnectionInvalid => reason::CONNECTION_INVALID,
-            Self::TlsNotOffered | Self::TlsUnknownIssuer | Self::TlsRejected => reason::TLS_FAILED,
-            Self::LoginFailed => reason::LOGIN_FAILED,
-            Self::PrivilegeMissing => reason::PRIVILEGE_MISSING,
-            Self::RoleMissing => reason::ROLE_MISSING,
-            Self::TableMissing => reason::TABLE_MISSING,
+            Self::SecretForbidden => Reason::SecretForbidden,
+            Self::SecretMissing => Reason::SecretMissing,
+            Self::SecretKeyMissing => Reason::SecretKeyMissing,
+            Self::ConnectionInvalid => Reason::ConnectionInvalid,
+            Self::TlsNotOffered | Self::TlsUnknownIssuer | Self::TlsRejected => Reason::TlsFailed,
+            Self::LoginFailed => Reason::LoginFailed,
+            Self::PrivilegeMissing => Reason::PrivilegeMissing,
+            Self::RoleMissing => Reason::RoleMissing,
+            Self::TableMissing => Reason::TableMissing,
         }
     }
 

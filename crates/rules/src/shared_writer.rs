@@ -3,7 +3,7 @@
 //! Each guard demands its own lock's claim from that role, so it refuses the other lock's workers. No stale write
 //! lands, and workers that own both locks are not refused, so this is a problem and affects no verdict.
 
-use fencedlock_core::api::{Fix, Problem, SqlTables, WriteBoundary, conditions::reason};
+use fencedlock_core::api::{Fix, Problem, Reason, SqlTables, WriteBoundary};
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -49,7 +49,7 @@ impl SharedWriter {
             .map(Fix::accepting_risk);
 
         Some(Self {
-            problem: Problem::new(reason::TARGET_SHARED, message).with_fix(fix),
+            problem: Problem::new(Reason::TargetShared, message).with_fix(fix),
             observes: boundary.spec.observes() || other.spec.observes(),
         })
     }

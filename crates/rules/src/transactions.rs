@@ -80,7 +80,7 @@ pub fn coverage(spec: &WriteBoundarySpec) -> Option<Coverage> {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{BoundaryVerdict, Contract, WriteBoundary, conditions::reason};
+    use fencedlock_core::api::{BoundaryVerdict, Contract, Reason, WriteBoundary};
     use k8s_openapi::jiff::Timestamp;
     use serde_json::{Value, json};
 
@@ -129,17 +129,17 @@ mod tests {
                 (
                     without_tables(),
                     &[][..],
-                    (BoundaryVerdict::Unproven, reason::LIMIT_NOT_ACCEPTED),
+                    (BoundaryVerdict::Unproven, Reason::LimitNotAccepted),
                 ),
                 (
                     without_tables(),
                     &["UnclaimedWritesPass"],
-                    (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED),
+                    (BoundaryVerdict::RiskAccepted, Reason::RiskAccepted),
                 ),
                 (
                     with_tables(),
                     &[],
-                    (BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED),
+                    (BoundaryVerdict::Proven, Reason::AllProbesPassed),
                 ),
             ] {
                 let spec = &boundary(store, section, covers).spec;

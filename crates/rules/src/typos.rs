@@ -2,7 +2,7 @@
 //!
 //! Start with [`nearest`]. A correction is a guess, so its fix has a caution.
 
-use fencedlock_core::api::{Fix, Problem, SqlTables, conditions::reason};
+use fencedlock_core::api::{Fix, Problem, Reason, SqlTables};
 
 use crate::spec_changes::pointer;
 
@@ -61,11 +61,11 @@ pub fn hint(nearest: &str) -> String {
 /// found as if that guess were right.
 pub fn is_guess(problem: &Problem) -> bool {
     let names = [
-        reason::TABLE_MISSING,
-        reason::ROLE_MISSING,
-        reason::SECRET_KEY_MISSING,
+        Reason::TableMissing,
+        Reason::RoleMissing,
+        Reason::SecretKeyMissing,
     ];
-    names.contains(&problem.reason.as_str())
+    names.iter().any(|name| problem.reason == *name)
         && problem
             .fix
             .as_ref()
@@ -111,7 +111,7 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
             (path("name"), name, meant.1),
         ]);
         problems.push(
-            Problem::new(reason::TABLE_MISSING, message)
+            Problem::new(Reason::TableMissing, message)
                 .with_fix(fix.map(|fix| fix.with_caution(GUESS))),
         );
     }
@@ -175,7 +175,7 @@ pub fn of_roles(field: &str, declared: &[String], known: &KnownNames) -> Vec<Pro
             hint(meant)
         );
         let fix = Fix::correction(&[(format!("{}/{index}", pointer(field)), name, meant)]);
-        Problem::new(reason::ROLE_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(GUESS)))
+        Problem::new(Reason::RoleMissing, message).with_fix(fix.map(|fix| fix.with_caution(GUESS)))
     };
 
     meant_roles(declared, &known.roles)

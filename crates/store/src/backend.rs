@@ -7,7 +7,7 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{FencedLock, Ledger, Problem, WriteBoundary},
+    api::{FencedLock, Ledger, Problem, Reason, WriteBoundary},
     epoch::{Epoch, EpochFloor},
 };
 use fencedlock_rules::{SetupFault, ledger::Counts};
@@ -99,7 +99,7 @@ pub enum Handover {
     /// Former owners are refused, but their earlier requests may still be in flight. Call again shortly.
     Draining(String),
     /// The owner cannot be admitted. Contains a condition's reason and message.
-    HeldBack(&'static str, String),
+    HeldBack(Reason, String),
     /// The activation cannot provide the contract. It continues once no status claims that it does.
     WithdrawContract(String),
 }

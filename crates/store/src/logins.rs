@@ -1,7 +1,7 @@
 //! The logins of a SQL database whose writes mode Enforce refuses unless they carry a claim.
 
 use fencedlock_core::{
-    api::{Fix, Problem, conditions::reason},
+    api::{Fix, Problem, Reason},
     util::text::{and_more, examples},
 };
 use fencedlock_rules::{
@@ -54,9 +54,7 @@ impl RefusedLogins {
         let fix = Fix::spec(&json!({store: {"sharedWith": sharing}}))
             .filter(|_| has_shared_tables && !sharing.is_empty());
 
-        Some(
-            Problem::new(reason::WRITER_NOT_LISTED, message).with_fix(fix.map(Fix::accepting_risk)),
-        )
+        Some(Problem::new(Reason::WriterNotListed, message).with_fix(fix.map(Fix::accepting_risk)))
     }
 
     /// The note of a boundary that enforces on shared tables. `field` is the path of `sharedWith`.

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::api::{FencedLock, Problem, WriteBoundary, conditions::reason};
+use fencedlock_core::api::{FencedLock, Problem, Reason, WriteBoundary};
 use fencedlock_rules::{
     coverage::{self, Guard, GuardId, Permissions, Target},
     problems::predicted::StoreReading,
@@ -100,7 +100,7 @@ impl Preview {
             (None, None, StoreError::Refused(_)) => {
                 reading
                     .diagnosis
-                    .push(Problem::new(reason::INCONCLUSIVE, error.to_string()));
+                    .push(Problem::new(Reason::Inconclusive, error.to_string()));
             }
             (None, None, _) => return Some(error),
         }

@@ -3,8 +3,8 @@
 //! A backend does not install a guard with a [`SideEffect`] that is not accepted. If the guard is installed already,
 //! the backend only reports the effect.
 
-use fencedlock_core::api::{Fix, conditions::reason};
-use fencedlock_rules::finding::{Finding, Obstacle, Reason};
+use fencedlock_core::api::{Fix, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, Obstacle};
 use serde_json::json;
 
 /// An effect of a guard beyond counting or refusing writes.
@@ -33,7 +33,7 @@ impl SideEffect {
     pub fn finding(&self) -> Finding {
         let fix = Fix::spec(&json!({"acceptSideEffects": [self.name]})).map(Fix::accepting_risk);
         Finding::new(
-            Reason::Unfinished(Obstacle::named(reason::SIDE_EFFECT_NOT_ACCEPTED)),
+            FindingReason::Unfinished(Obstacle::named(Reason::SideEffectNotAccepted)),
             self.refusal(),
         )
         .with_fix(fix)

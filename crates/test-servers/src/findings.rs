@@ -1,9 +1,9 @@
 //! Selects the findings of one kind, for assertions.
 
-use fencedlock_core::api::conditions::reason;
+use fencedlock_core::api::Reason;
 use fencedlock_rules::{
     evidence::BoundaryEvidence,
-    finding::{Finding, Findings, Reason},
+    finding::{Finding, FindingReason, Findings},
 };
 use fencedlock_store::Examination;
 
@@ -12,35 +12,35 @@ pub trait FindingsExt {
     fn findings(&self) -> &Findings;
 
     fn stale_accepted(&self) -> Option<String> {
-        self.findings().summary(&Reason::StaleWriteAccepted)
+        self.findings().summary(&FindingReason::StaleWriteAccepted)
     }
 
     fn guard_altered(&self) -> Option<String> {
-        self.findings().summary(&Reason::GuardAltered)
+        self.findings().summary(&FindingReason::GuardAltered)
     }
 
     fn writer_bypass(&self) -> Option<String> {
-        self.findings().summary(&Reason::WriterBypass)
+        self.findings().summary(&FindingReason::WriterBypass)
     }
 
     fn owner_refused(&self) -> Option<String> {
-        self.findings().summary(&Reason::OwnerRefused)
+        self.findings().summary(&FindingReason::OwnerRefused)
     }
 
     fn not_durable(&self) -> Option<String> {
-        self.findings().summary(&Reason::NotDurable)
+        self.findings().summary(&FindingReason::NotDurable)
     }
 
     fn bypass(&self) -> Option<String> {
-        self.findings().summary(&Reason::Bypass)
+        self.findings().summary(&FindingReason::Bypass)
     }
 
     fn shared(&self) -> Option<String> {
-        self.findings().summary(&Reason::TargetShared)
+        self.findings().summary(&FindingReason::TargetShared)
     }
 
     fn cannot_terminate(&self) -> Option<String> {
-        self.findings().summary(&Reason::CannotTerminate)
+        self.findings().summary(&FindingReason::CannotTerminate)
     }
 
     fn unfinished(&self) -> Option<String> {
@@ -52,8 +52,8 @@ pub trait FindingsExt {
     }
 
     /// The reason of an unfinished proof attempt, unless it is `Inconclusive`.
-    fn unproven_reason(&self) -> Option<&'static str> {
-        Some(self.findings().unproven_cause()?.0).filter(|cause| *cause != reason::INCONCLUSIVE)
+    fn unproven_reason(&self) -> Option<Reason> {
+        Some(self.findings().unproven_cause()?.0).filter(|cause| *cause != Reason::Inconclusive)
     }
 
     fn bypasses(&self) -> Vec<Finding> {
@@ -73,7 +73,7 @@ pub trait FindingsExt {
 
     fn notes(&self) -> Vec<String> {
         self.findings()
-            .all(&Reason::Note)
+            .all(&FindingReason::Note)
             .map(|note| note.message.clone())
             .collect()
     }

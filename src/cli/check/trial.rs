@@ -6,9 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use fencedlock_client::apiserver;
-use fencedlock_core::api::{
-    FencedLock, Fix, Problem, WriteBoundary, conditions::reason, named_lock,
-};
+use fencedlock_core::api::{FencedLock, Fix, Problem, Reason, WriteBoundary, named_lock};
 use fencedlock_init::NamespacedName;
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_rules::{problems::predicted::Namespace, schema, spec_changes};
@@ -251,7 +249,7 @@ impl Trial<'_> {
             if is_from_manifest(given, key) {
                 for error in errors {
                     pass.problems
-                        .push((key.clone(), Problem::new(reason::FIELD_INVALID, error)));
+                        .push((key.clone(), Problem::new(Reason::FieldInvalid, error)));
                 }
             }
         }

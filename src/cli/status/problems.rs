@@ -5,8 +5,8 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
 use fencedlock_core::{
     api::{
-        Fenced, FencedLock, FencedLockStatus, Fix, LimitName, LockClass, Problem, Verdict,
-        WriteBoundary, conditions::reason, kinds::ObserveBehaviour,
+        Fenced, FencedLock, FencedLockStatus, Fix, LimitName, LockClass, Problem, Reason, Verdict,
+        WriteBoundary, kinds::ObserveBehaviour,
     },
     util::text::{age, printable, shell_quoted},
 };
@@ -65,7 +65,7 @@ pub(super) fn outages(details: &LockDetails) -> impl Iterator<Item = Problem> {
         .iter()
         .filter(|note| note.is_outage)
         .map(|note| {
-            Problem::new(reason::OPERATOR_STOPPED, &note.text)
+            Problem::new(Reason::OperatorStopped, &note.text)
                 .with_fix(Fix::command(["fencedlock check".to_owned()]))
         })
 }
@@ -83,16 +83,16 @@ pub(super) fn with_own_checks(
     if details.lease_expired.is_some()
         && problems
             .iter()
-            .all(|problem| problem.reason != reason::RENEWALS_STOPPED)
+            .all(|problem| problem.reason != Reason::RenewalsStopped)
     {
         let message =
             "the owner has stopped renewing its Lease: check that another candidate is running";
-        problems.push(Problem::new(reason::RENEWALS_STOPPED, message));
+        problems.push(Problem::new(Reason::RenewalsStopped, message));
     }
 
     for (name, readiness) in readiness(details, status, since, now) {
         let is_observing = |problem: &&mut Problem| {
-            problem.reason == reason::OBSERVING && problem.boundary.as_ref() == Some(&name)
+            problem.reason == Reason::Observing && problem.boundary.as_ref() == Some(&name)
         };
         let Some(problem) = problems.iter_mut().find(is_observing) else {
             continue;
@@ -144,7 +144,7 @@ fn only_lists_users(boundary: &WriteBoundary) -> bool {
         .as_ref()
         .filter(|status| status.observed_generation == boundary.metadata.generation);
     boundary.spec.observes_by(ObserveBehaviour::ListsUsers)
-        && status.is_some_and(|status| status.reason.as_deref() == Some(reason::OBSERVING))
+        && status.is_some_and(|status| status.reason() == Some(Reason::Observing))
 }
 
 /// For each boundary in mode Observe, whether mode Enforce is safe.
@@ -187,7 +187,7 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         || status.observed_generation != details.lock.metadata.generation;
     let is_locked_out = list(details, status)
         .iter()
-        .any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM);
+        .any(|problem| problem.reason == Reason::WritesWithoutClaim);
 
     match (status.verdict, status.fenced) {
         (None, _) => {

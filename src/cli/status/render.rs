@@ -6,8 +6,8 @@ use fencedlock_audit::table;
 use fencedlock_core::{
     api::{
         BoundaryStatus, BoundaryVerdict, Coverage, FencedLockStatus, InFlight, Observed,
-        ObservedWriter, OwnerGrant, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
-        conditions::{find, lock as on_lock, reason},
+        ObservedWriter, OwnerGrant, Reason, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
+        conditions::{find, lock as on_lock},
     },
     epoch::{recorded::GrantState, term::LeaseView},
     util::text::{age, plural, printable, shorten},
@@ -30,7 +30,7 @@ pub(super) fn current_status(
 ) -> (FencedLockStatus, recorded::Expired) {
     let (mut status, expired) = recorded::as_of(&details.lock, &details.boundaries, now);
     if let Some((_, message)) = ended_grant(details, &status) {
-        Withdrawal::undated(reason::NO_ACTIVE_GRANT, &message)
+        Withdrawal::undated(Reason::NoActiveGrant, &message)
             .condition(&mut status.conditions, on_lock::EPOCH_ACTIVE);
     }
     (status, expired)
@@ -382,7 +382,7 @@ fn boundary_row(
 
     let reason = expired
         .get(name)
-        .copied()
+        .map(|reason| reason.as_str())
         .or_else(|| status?.reason.as_deref());
     let proven = match status.and_then(|status| status.proof.as_ref()) {
         Some(proof) => format!("{} ago", age(proof.proven_at.0, now)),
@@ -619,7 +619,7 @@ pub(super) fn boundary_conditions(details: &LockDetails, name: &str, now: Timest
         .1
         .get(name)
         .copied()
-        .filter(|reason| status.reason.as_deref() != Some(*reason))
+        .filter(|reason| status.reason() != Some(*reason))
     {
         Withdrawal::undated(
             reason,

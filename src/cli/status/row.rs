@@ -1,7 +1,7 @@
 //! One lock in a list: its cells, and the object with its current status. Pure.
 
 use fencedlock_core::{
-    api::{FencedLockStatus, Verdict, conditions::reason},
+    api::{FencedLockStatus, Reason, Verdict},
     util::text::age,
 };
 use fencedlock_rules::{
@@ -119,7 +119,7 @@ impl Row {
     pub(super) fn malformed(mut object: DynamicObject, error: &str) -> Self {
         let cell = |column| match column {
             "VERDICT" => Cell::Text(format!("{:?}", Verdict::Invalid)),
-            "REASON" => Cell::Text(reason::MALFORMED.to_owned()),
+            "REASON" => Cell::Text(Reason::Malformed.into()),
             "MESSAGE" => Cell::Text(error.to_owned()),
             "AGE" => Cell::age(object.creation_timestamp().map(|time| time.0)),
             _ => Cell::Empty,
@@ -127,7 +127,7 @@ impl Row {
         let cells = COLUMNS.map(cell).to_vec();
 
         object.metadata.managed_fields = None;
-        object.data["status"] = json!({"verdict": Verdict::Invalid, "reason": reason::MALFORMED});
+        object.data["status"] = json!({"verdict": Verdict::Invalid, "reason": Reason::Malformed});
         Self {
             namespace: object.namespace().unwrap_or_default(),
             name: object.name_any(),

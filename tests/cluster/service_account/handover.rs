@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::{api::WriteBoundary, epoch::Epoch};
+use fencedlock_core::{
+    api::{Reason, WriteBoundary},
+    epoch::Epoch,
+};
 use fencedlock_lab::{
     requests::JSON,
     service_account::{BOUNDARY, ENDLESS, Fixture, LOCK, activate, is_refused, until_draining},
@@ -394,7 +397,7 @@ async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
     let owner = fixture.pod("first").await.owner(1);
     let mut other_lock = boundary.clone();
     other_lock.spec.lock_ref.name = "other".to_owned();
-    assert_eq!(reason(&other_lock, &owner).await, "NotEnrolled");
+    assert_eq!(reason(&other_lock, &owner).await, Reason::NotEnrolled);
     assert_eq!(
         reason(
             &boundary,
@@ -404,11 +407,11 @@ async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
             }
         )
         .await,
-        "HolderPodUnknown"
+        Reason::HolderPodUnknown
     );
     assert_eq!(
         reason(&boundary, &fixture.operator_pod.owner(1)).await,
-        "HolderPodUnknown"
+        Reason::HolderPodUnknown
     );
 
     let mut pod = fixture.pods().get("first").await.unwrap();
@@ -430,7 +433,7 @@ async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
             }
         )
         .await,
-        "TokenNotBound"
+        Reason::TokenNotBound
     );
 
     fixture
@@ -443,7 +446,7 @@ async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
         .lease("sidecar")
         .put(Some("first-external-resizer"), None, None)
         .await;
-    assert_eq!(reason(&boundary, &owner).await, "AccountShared");
+    assert_eq!(reason(&boundary, &owner).await, Reason::AccountShared);
     assert_eq!(
         fixture.roles().get_opt(&fixture.role_name()).await.unwrap(),
         None
@@ -455,5 +458,5 @@ async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
         .lab
         .declare_boundary("duplicate", json!(boundary.spec))
         .await;
-    assert_eq!(reason(&duplicate, &owner).await, "TargetShared");
+    assert_eq!(reason(&duplicate, &owner).await, Reason::TargetShared);
 }

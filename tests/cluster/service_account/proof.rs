@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use fencedlock_core::api::Reason;
 use fencedlock_lab::service_account::{ENDLESS, Fixture, activate};
 use fencedlock_store::{
     Backend, ExamineRequest, Handover,
@@ -43,7 +44,7 @@ async fn assert_proof_needs_a_drain(fixture: &Fixture) {
     let backend = fixture.backend(ENDLESS).await;
     eventually("the proof to wait", async || {
         let report = backend.report(&ExamineRequest::default()).await.unwrap();
-        if report.voids_proof && report.unproven_reason() == Some("Draining") {
+        if report.voids_proof && report.unproven_reason() == Some(Reason::Draining) {
             Ok(())
         } else {
             Err(report)

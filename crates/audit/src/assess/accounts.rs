@@ -10,7 +10,7 @@ use fencedlock_catalog::{
     findings::AuditFinding,
     systems::{catalog, external_effects},
 };
-use fencedlock_core::api::{LimitName, WriteBoundarySpec, conditions::reason};
+use fencedlock_core::api::{LimitName, Reason, WriteBoundarySpec};
 use fencedlock_rules::{
     boundary::{BoundaryEvaluation, with_predicted_limits},
     rbac::account_limits,
@@ -36,7 +36,7 @@ pub(super) struct FencedAccount {
     /// `None` if the input does not include the rendered chart.
     is_enrolled: Option<bool>,
     /// The reason and message if mode Enforce cannot begin.
-    obstacle: Option<(&'static str, String)>,
+    obstacle: Option<(Reason, String)>,
     pub(super) limits: Vec<(LimitName, String)>,
     /// Whether an External boundary of the lock accounts for the controller's known effects.
     pub(super) has_delegated_effects: bool,
@@ -144,7 +144,7 @@ impl<'a> AccountDeclaration<'a> {
     }
 
     /// Reports a lock whose known workloads all run under other accounts.
-    fn wrong_account(&self, workers: &WorkerAccounts<'_>) -> Option<(&'static str, String)> {
+    fn wrong_account(&self, workers: &WorkerAccounts<'_>) -> Option<(Reason, String)> {
         let Declared {
             id,
             lease,
@@ -166,7 +166,7 @@ impl<'a> AccountDeclaration<'a> {
             qualified(actual),
             qualified(&self.account)
         );
-        Some((reason::HOLDER_POD_UNKNOWN, message))
+        Some((Reason::HolderPodUnknown, message))
     }
 }
 
@@ -178,7 +178,7 @@ impl FencedAccount {
         spec: &WriteBoundarySpec,
         now: Timestamp,
     ) -> BoundaryEvaluation {
-        if !matches!(evaluation.reason, reason::PROOF_PENDING | reason::OBSERVING) {
+        if !matches!(evaluation.reason, Reason::ProofPending | Reason::Observing) {
             return evaluation;
         }
 
@@ -187,7 +187,7 @@ impl FencedAccount {
             // This comes first, because enrolling the wrong account would not help.
             Some((reason, message)) if !spec.observes() => {
                 return BoundaryEvaluation {
-                    reason,
+                    reason: *reason,
                     message: message.clone(),
                     ..evaluation
                 };
@@ -198,7 +198,7 @@ impl FencedAccount {
                      guard.writers"
                 );
                 return BoundaryEvaluation {
-                    reason: reason::NOT_ENROLLED,
+                    reason: Reason::NotEnrolled,
                     message,
                     ..evaluation
                 };
@@ -225,14 +225,14 @@ impl FencedAccount {
 }
 
 /// Reports an account with more than one of `items`, which `plural` describes.
-fn shared(account: &str, plural: &str, items: &BTreeSet<String>) -> Option<(&'static str, String)> {
+fn shared(account: &str, plural: &str, items: &BTreeSet<String>) -> Option<(Reason, String)> {
     (items.len() > 1).then(|| {
         let message = format!(
             "ServiceAccount {account} is used for several {plural} ({}), and the guard admits only one \
              owner: give each its own ServiceAccount",
             controller::enumerate(items.iter())
         );
-        (reason::ACCOUNT_SHARED, message)
+        (Reason::AccountShared, message)
     })
 }
 

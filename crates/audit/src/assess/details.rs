@@ -6,7 +6,7 @@
 use fencedlock_core::{
     api::{
         BoundaryType, BoundaryVerdict, Coverage, Fence, FencedLockStatus, KeyFences, OwnerStatus,
-        OwnerTerm, RefusalGroup, RefusedWrites, WriteBoundaryStatus,
+        OwnerTerm, Reason, RefusalGroup, RefusedWrites, WriteBoundaryStatus,
     },
     epoch::Epoch,
 };
@@ -22,7 +22,7 @@ pub struct EvaluatedBoundary {
     pub name: Box<str>,
     /// The result of evaluating the boundary: its type, its verdict and the verdict's reason. `None` if the
     /// boundary is missing, belongs to another lock, or cannot be parsed.
-    pub judged: Option<(BoundaryType, BoundaryVerdict, &'static str)>,
+    pub judged: Option<(BoundaryType, BoundaryVerdict, Reason)>,
     /// The time of the last complete proof, even if it is no longer valid. Cluster audits only.
     pub proven_at: Option<Timestamp>,
     /// The fence and the refused writes that the operator observed. Cluster audits only.

@@ -1,9 +1,7 @@
 //! Predicts from manifests what the operator will report about shared tables, checked transactions and fences per key.
 
 use fencedlock_catalog::findings::{AuditFinding, catalogue};
-use fencedlock_core::api::{
-    BoundaryVerdict, FencedLockSpec, LimitName, WriteBoundarySpec, conditions::reason,
-};
+use fencedlock_core::api::{BoundaryVerdict, FencedLockSpec, LimitName, Reason, WriteBoundarySpec};
 use fencedlock_rules::{
     boundary::{BoundaryEvaluation, with_predicted_limits},
     transactions,
@@ -33,7 +31,7 @@ pub(super) fn predict<'a>(
             "write boundary {other:?} uses the same database, and a lock with epochs: Database has one \
              boundary per database: merge them"
         );
-        return BoundaryEvaluation::new(BoundaryVerdict::Invalid, reason::TARGET_SHARED, message);
+        return BoundaryEvaluation::new(BoundaryVerdict::Invalid, Reason::TargetShared, message);
     }
 
     let unchecked = sql.writers.iter().find(|role| sql.shared_with.contains(role)).map(|role| {

@@ -6,8 +6,8 @@ use fencedlock_catalog::findings::{
     suppress::{self, Suppression},
 };
 use fencedlock_core::api::{
-    FencedLockStatus, LockClass, OwnerGrant, Verdict,
-    conditions::{self, Truth, find, reason},
+    FencedLockStatus, LockClass, OwnerGrant, Reason, Verdict,
+    conditions::{self, Truth, find},
 };
 use fencedlock_rules::{evidence::LockState, fenced, fenced::Fencing, lock::OwnerUnique, recorded};
 use k8s_openapi::jiff::Timestamp;
@@ -184,7 +184,7 @@ fn assess_malformed_lock(
         ownership: None,
         fencing: options
             .is_cluster
-            .then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared))),
+            .then(|| Fencing::no(Reason::FieldInvalid, first_error(declared))),
         problems: Vec::new(),
         recorded_reason: None,
     });
@@ -211,7 +211,7 @@ fn record_declared_findings<Object>(
 fn worse_fencing(status: &FencedLockStatus, computed: &Fencing) -> Option<Fencing> {
     let fenced = status.fenced.filter(|fenced| *fenced < computed.fenced)?;
     let condition = find(&status.conditions, conditions::lock::FENCED)?;
-    let reason = reason::known(&condition.reason).unwrap_or(reason::INCONCLUSIVE);
+    let reason = Reason::named(&condition.reason).unwrap_or(Reason::Inconclusive);
     Some(Fencing {
         fenced,
         reason,
@@ -247,7 +247,7 @@ fn downgrade_finding(
 fn invalid_verdict(declared: &Declared<LockObject>) -> fencedlock_rules::lock::LockEvaluation {
     fencedlock_rules::lock::LockEvaluation {
         verdict: Verdict::Invalid,
-        reason: reason::FIELD_INVALID,
+        reason: Reason::FieldInvalid,
         message: first_error(declared),
         compliant: Truth::False,
         summary: (0, 0),
@@ -261,12 +261,12 @@ fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
     let condition =
         status.and_then(|status| find(&status.conditions, conditions::lock::OWNER_UNIQUE));
     let recorded =
-        condition.and_then(|condition| Some((condition, reason::known(&condition.reason)?)));
+        condition.and_then(|condition| Some((condition, Reason::named(&condition.reason)?)));
 
     recorded.map_or_else(
         || OwnerUnique {
             status: Truth::Unknown,
-            reason: reason::NOBODY,
+            reason: Reason::Nobody,
             message: "cannot be determined from a manifest".into(),
         },
         |(condition, reason)| OwnerUnique {
@@ -280,11 +280,11 @@ fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
 }
 
 /// Returns the reason and message if the operator recorded an epoch regression.
-fn epoch_regression(status: &FencedLockStatus) -> Option<(&'static str, String)> {
+fn epoch_regression(status: &FencedLockStatus) -> Option<(Reason, String)> {
     let condition = find(&status.conditions, conditions::lock::EPOCH_MONOTONIC)?;
     (Truth::of(&condition.status) == Truth::False).then(|| {
         Some((
-            reason::known(&condition.reason)?,
+            Reason::named(&condition.reason)?,
             recorded::explanation(status, condition).to_owned(),
         ))
     })?
@@ -292,7 +292,7 @@ fn epoch_regression(status: &FencedLockStatus) -> Option<(&'static str, String)>
 
 /// Returns the reason and message if the operator recorded that the current owner's grant is blocked or
 /// revoked, or that a database that issues epochs is stuck.
-fn blocked_grant(status: &FencedLockStatus) -> Option<(&'static str, String)> {
+fn blocked_grant(status: &FencedLockStatus) -> Option<(Reason, String)> {
     let condition = find(&status.conditions, conditions::lock::COMPLIANT)
         .filter(|_| status.verdict == Some(Verdict::Unproven))?;
 
@@ -301,13 +301,13 @@ fn blocked_grant(status: &FencedLockStatus) -> Option<(&'static str, String)> {
         .as_ref()
         .is_some_and(|owner| matches!(owner.grant, OwnerGrant::Blocked | OwnerGrant::Revoked))
         || matches!(
-            condition.reason.as_str(),
-            reason::FLOOR_NOT_APPLIED | reason::TAKES_REFUSED
+            Reason::named(&condition.reason),
+            Some(Reason::FloorNotApplied | Reason::TakesRefused)
         );
 
     is_stuck.then(|| {
         Some((
-            reason::known(&condition.reason)?,
+            Reason::named(&condition.reason)?,
             recorded::explanation(status, condition).to_owned(),
         ))
     })?
@@ -341,11 +341,11 @@ fn compare_with_status(
     }
 
     let recorded_reason = status.reason.as_deref().unwrap_or_default();
-    if (recorded, recorded_reason) == (evaluation.verdict, evaluation.reason) {
+    if (recorded, recorded_reason) == (evaluation.verdict, evaluation.reason.as_str()) {
         return None;
     }
 
-    let cause = if evaluation.reason == reason::GUARD_NOT_IN_FORCE {
+    let cause = if evaluation.reason == Reason::GuardNotInForce {
         "the operator has not noticed that the guard is gone"
     } else {
         "a proof may have expired since, or the operator and the CLI have different versions"
@@ -356,7 +356,7 @@ fn compare_with_status(
         evaluation.verdict, evaluation.reason
     );
 
-    if let Some(reason) = reason::known(recorded_reason)
+    if let Some(reason) = Reason::named(recorded_reason)
         .filter(|_| recorded < evaluation.verdict && recorded != Verdict::NotRequired)
     {
         let condition = find(&status.conditions, conditions::lock::COMPLIANT);

@@ -1,7 +1,7 @@
 //! Renders a lock's write boundaries: their proofs, their fences and what they cover.
 
 use fencedlock_core::{
-    api::{BoundaryVerdict, conditions::reason},
+    api::{BoundaryVerdict, Reason},
     util::text::age,
 };
 use k8s_openapi::jiff::Timestamp;
@@ -15,7 +15,7 @@ pub(super) fn proof_summary(boundary: &EvaluatedBoundary, now: Timestamp) -> Str
     let label = match boundary.judged {
         None => return "missing".to_owned(),
         Some((_, BoundaryVerdict::RiskAccepted, _)) => return "risk accepted".to_owned(),
-        Some((_, _, reason::OBSERVING)) => return "observing".to_owned(),
+        Some((_, _, Reason::Observing)) => return "observing".to_owned(),
         Some((_, BoundaryVerdict::Proven, _)) => {
             let proven = |at| format!("proven {} ago", age(at, now));
             return boundary

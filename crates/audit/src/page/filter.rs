@@ -116,7 +116,7 @@ fn searchable_text(view: &LockView<'_>) -> String {
     let boundaries = lock.boundaries.iter().map(|boundary| &*boundary.name);
     // Use the displayed format, which the script searches in a self-contained file.
     let name = format!("{}/{}", lock.id.namespace, lock.id.name);
-    let fields = [&*name, lock.judged.reason, &*lock.judged.message];
+    let fields = [&*name, lock.judged.reason.as_str(), &*lock.judged.message];
 
     fields
         .into_iter()

@@ -59,7 +59,7 @@ fn item(problem: &Problem, all: &[Problem], now: Timestamp) -> Markup {
         .iter()
         .any(|other| other.boundary == problem.boundary && typos::is_guess(other));
     html! {
-        li class=[is_expected(&problem.reason).then_some("expected")] {
+        li class=[problem.reason().is_some_and(is_expected).then_some("expected")] {
             b { (text(&problem.reason)) }
             @if let Some(boundary) = &problem.boundary { " at " (isolated(boundary)) }
             @if let Some(at) = &problem.checked_at { " " small { "checked " (age(at.0, now)) " ago" } }

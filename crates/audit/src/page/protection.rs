@@ -1,6 +1,6 @@
 //! Condenses a lock's verdict, and whether it is fenced, into the one word on its badge. Performs no I/O.
 
-use fencedlock_core::api::{BoundaryVerdict, Fenced, LockClass, Verdict, conditions::reason};
+use fencedlock_core::api::{BoundaryVerdict, Fenced, LockClass, Reason, Verdict};
 
 use crate::assess::{assessment::EvaluatedLock, details::EvaluatedBoundary};
 
@@ -80,10 +80,10 @@ impl Protection {
 }
 
 /// Whether a reason is an ordinary step on the way to a proof, rather than a fault.
-pub(super) fn is_expected(reason: &str) -> bool {
+pub(super) fn is_expected(reason: Reason) -> bool {
     matches!(
         reason,
-        reason::OBSERVING | reason::PROOF_PENDING | reason::DRAINING
+        Reason::Observing | Reason::ProofPending | Reason::Draining
     )
 }
 
@@ -97,5 +97,5 @@ fn is_on_trial(lock: &EvaluatedLock) -> bool {
             ) || is_expected(reason)
         })
     };
-    lock.judged.reason == reason::OBSERVING && lock.boundaries.iter().all(has_no_fault)
+    lock.judged.reason == Reason::Observing && lock.boundaries.iter().all(has_no_fault)
 }

@@ -8,10 +8,7 @@ use std::collections::HashMap;
 use fencedlock_catalog::findings::{
     AuditFinding, Severity, catalogue as rule, object::LocatedFinding,
 };
-use fencedlock_core::api::{
-    OwnerGrant, Problem, Verdict,
-    conditions::{Truth, reason},
-};
+use fencedlock_core::api::{OwnerGrant, Problem, Reason, Verdict, conditions::Truth};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::protection::{Protection, is_expected};
@@ -49,7 +46,7 @@ impl LockView<'_> {
         let mut problems = self.problems.iter();
         if owner.is_some_and(|owner| owner.grant == OwnerGrant::Blocked) {
             Some(Outage::Blocked)
-        } else if problems.any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM) {
+        } else if problems.any(|problem| problem.reason == Reason::WritesWithoutClaim) {
             Some(Outage::LockedOut)
         } else {
             None
@@ -66,7 +63,7 @@ impl LockView<'_> {
             || self
                 .problems
                 .iter()
-                .any(|problem| !is_expected(&problem.reason))
+                .any(|problem| !problem.reason().is_some_and(is_expected))
     }
 }
 
@@ -116,17 +113,17 @@ fn problems(lock: &EvaluatedLock, finding: Option<&LocatedFinding>) -> Vec<Probl
     let verdict = &lock.judged;
     let mut problems = lock.problems.clone();
     if !problems.is_empty()
-        && lock.recorded_reason.as_deref() == Some(verdict.reason)
+        && lock.recorded_reason.as_deref() == Some(verdict.reason.as_str())
         && !has_advice(verdict.reason)
     {
         // The operator reached the same verdict, and lists all of its causes.
         return problems;
     }
 
-    let is_unlisted = verdict.reason == reason::NO_BOUNDARY_REGISTERED
+    let is_unlisted = verdict.reason == Reason::NoBoundaryRegistered
         && problems
             .iter()
-            .any(|problem| problem.reason == reason::BOUNDARY_NOT_LISTED);
+            .any(|problem| problem.reason == Reason::BoundaryNotListed);
     if verdict.compliant == Truth::True || is_unlisted {
         return problems;
     }
@@ -152,10 +149,10 @@ fn problems(lock: &EvaluatedLock, finding: Option<&LocatedFinding>) -> Vec<Probl
 }
 
 /// Whether the audit may know more about a reason than the operator does, such as the program behind a Lease.
-fn has_advice(reason: &str) -> bool {
+fn has_advice(reason: Reason) -> bool {
     matches!(
         reason,
-        reason::NO_BOUNDARY_REGISTERED | reason::TOKEN_NOT_ORDERED
+        Reason::NoBoundaryRegistered | Reason::TokenNotOrdered
     )
 }
 
@@ -182,7 +179,7 @@ fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &AuditFinding) -> bool {
 }
 
 /// The reason for the verdict of the boundary that a finding is about.
-fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<&'static str> {
+fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<Reason> {
     let boundary = lock
         .boundaries
         .iter()
@@ -193,13 +190,13 @@ fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<&'sta
 /// Whether the operator recorded a problem that says the same as a finding.
 fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding) -> bool {
     let (finding, recorded) = (&located.finding, &lock.problems);
-    let has = |reason: &str| recorded.iter().any(|problem| problem.reason == reason);
+    let has = |reason: Reason| recorded.iter().any(|problem| problem.reason == reason);
 
     if *finding.rule == rule::BOUNDARY_MISSING {
-        return has(reason::BOUNDARY_MISSING);
+        return has(Reason::BoundaryMissing);
     }
     if *finding.rule == rule::BOUNDARY_NOT_LISTED {
-        return has(reason::BOUNDARY_NOT_LISTED);
+        return has(Reason::BoundaryNotListed);
     }
 
     let from_check = finding
@@ -207,7 +204,7 @@ fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding) -> bool {
         .and_then(|_| boundary_reason(lock, finding));
     from_check.is_some_and(|cause| {
         // In place of these reasons, the operator records their causes.
-        let is_general = matches!(cause, reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED);
+        let is_general = matches!(cause, Reason::Inconclusive | Reason::LimitNotAccepted);
         recorded.iter().any(|problem| {
             problem.boundary.as_ref() == Some(&finding.about)
                 && (is_general || problem.reason == cause)

@@ -434,7 +434,7 @@ fn lock(lock: &EvaluatedLock) -> Lock<'_> {
         name: &lock.id.name,
         class: lock.class,
         verdict: lock.judged.verdict,
-        reason: lock.judged.reason,
+        reason: lock.judged.reason.as_str(),
         message: &lock.judged.message,
         compliant: lock.judged.compliant.as_str(),
         fenced: lock.fencing.as_ref().map(|fencing| fencing.fenced),

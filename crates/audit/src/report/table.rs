@@ -422,7 +422,7 @@ fn verdict_row(lock: &EvaluatedLock) -> Vec<String> {
         lock.class
             .map_or_else(|| "?".to_owned(), |class| format!("{class:?}")),
         format!("{:?}", lock.judged.verdict),
-        lock.judged.reason.to_owned(),
+        lock.judged.reason.into(),
         format!("{good}/{all}"),
     ];
     row.extend(lock.fencing.as_ref().map(Fencing::column));

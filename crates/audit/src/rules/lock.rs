@@ -10,8 +10,8 @@ use fencedlock_catalog::{
     systems::catalog,
 };
 use fencedlock_core::api::{
-    BoundaryVerdict, Contract, FencedLockSpec, LockClass, Reacquire, TokenKind, Verdict,
-    WriteBoundarySpec, conditions::reason,
+    BoundaryVerdict, Contract, FencedLockSpec, LockClass, Reacquire, Reason, TokenKind, Verdict,
+    WriteBoundarySpec,
 };
 use fencedlock_rules::{
     lock::{BoundaryLookup, LockEvaluation, RequiredBoundary},
@@ -150,24 +150,24 @@ fn verdict_rule(evaluation: &LockEvaluation) -> Option<&'static Rule> {
         (Verdict::NotRequired | Verdict::RiskAccepted | Verdict::Enforced, _) => return None,
         (Verdict::Unproven, reason) => unproven_rule(reason),
         (Verdict::Violated, _) => &rule::BOUNDARY_VIOLATED,
-        (_, reason::NO_BOUNDARY_REGISTERED) => &rule::CRITICAL_LOCK_WITHOUT_BOUNDARY,
-        (_, reason::BOUNDARY_MISSING) => &rule::BOUNDARY_MISSING,
-        (_, reason::CANNOT_ENFORCE) => &rule::RECEIVER_CANNOT_ENFORCE,
-        (_, reason::RISK_ACCEPTANCE_EXPIRED) => &rule::RISK_ACCEPTANCE_EXPIRED,
-        (_, reason::CONTRACT_TOO_WEAK) => &rule::CONTRACT_TOO_WEAK,
-        (_, reason::LEASE_SHARED) => &rule::SHARED_LEASE,
-        (_, reason::COORDINATOR_GETS_NO_GRANTS) => &rule::EXTERNAL_COORDINATOR_WITH_GUARD,
-        (_, reason::TOKEN_NOT_ORDERED) => &rule::UNORDERED_COORDINATOR,
-        (_, reason::BOUNDARY_INVALID) => &rule::BOUNDARY_INVALID,
+        (_, Reason::NoBoundaryRegistered) => &rule::CRITICAL_LOCK_WITHOUT_BOUNDARY,
+        (_, Reason::BoundaryMissing) => &rule::BOUNDARY_MISSING,
+        (_, Reason::CannotEnforce) => &rule::RECEIVER_CANNOT_ENFORCE,
+        (_, Reason::RiskAcceptanceExpired) => &rule::RISK_ACCEPTANCE_EXPIRED,
+        (_, Reason::ContractTooWeak) => &rule::CONTRACT_TOO_WEAK,
+        (_, Reason::LeaseShared) => &rule::SHARED_LEASE,
+        (_, Reason::CoordinatorGetsNoGrants) => &rule::EXTERNAL_COORDINATOR_WITH_GUARD,
+        (_, Reason::TokenNotOrdered) => &rule::UNORDERED_COORDINATOR,
+        (_, Reason::BoundaryInvalid) => &rule::BOUNDARY_INVALID,
         _ => &rule::FIELD_INVALID,
     })
 }
 
-fn unproven_rule(reason: &str) -> &'static Rule {
+fn unproven_rule(reason: Reason) -> &'static Rule {
     match reason {
-        reason::PROOF_EXPIRED | reason::PROOF_VOID => &rule::PROOF_EXPIRED,
-        reason::NOT_ENROLLED => &rule::SERVICE_ACCOUNT_NOT_ENROLLED,
-        reason::ACCOUNT_SHARED => &rule::SERVICE_ACCOUNT_SHARED,
+        Reason::ProofExpired | Reason::ProofVoid => &rule::PROOF_EXPIRED,
+        Reason::NotEnrolled => &rule::SERVICE_ACCOUNT_NOT_ENROLLED,
+        Reason::AccountShared => &rule::SERVICE_ACCOUNT_SHARED,
         _ => &rule::BOUNDARY_NOT_PROVEN,
     }
 }
@@ -195,10 +195,10 @@ fn without_boundary(lock: &LockRuleInput<'_>) -> AuditFinding {
 
 /// Lowers the severity of expected states: a pending proof, which is unavoidable in manifests, a drain, and
 /// Observe mode, which is the documented first step.
-fn soften_pending(lock: &LockRuleInput<'_>, reason: &str, finding: AuditFinding) -> AuditFinding {
+fn soften_pending(lock: &LockRuleInput<'_>, reason: Reason, finding: AuditFinding) -> AuditFinding {
     match reason {
-        reason::PROOF_PENDING if !lock.is_cluster => finding.at_most(Severity::Info),
-        reason::PROOF_PENDING | reason::DRAINING | reason::OBSERVING => {
+        Reason::ProofPending if !lock.is_cluster => finding.at_most(Severity::Info),
+        Reason::ProofPending | Reason::Draining | Reason::Observing => {
             finding.at_most(Severity::Warning)
         }
         _ => finding,
@@ -230,7 +230,7 @@ fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Op
         (BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted, _) => return None,
         (BoundaryVerdict::Invalid, _) => &rule::BOUNDARY_INVALID,
         (BoundaryVerdict::Violated, _) => &rule::BOUNDARY_VIOLATED,
-        (BoundaryVerdict::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED) => {
+        (BoundaryVerdict::CannotEnforce, Reason::RiskAcceptanceExpired) => {
             &rule::RISK_ACCEPTANCE_EXPIRED
         }
         (BoundaryVerdict::CannotEnforce, _) => &rule::RECEIVER_CANNOT_ENFORCE,
@@ -261,7 +261,7 @@ fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let is_malformed =
         |required: &RequiredBoundary| matches!(required.found, BoundaryLookup::Malformed(_));
     // A malformed boundary may be one that compares no token.
-    if lock.judged.reason == reason::TOKEN_NOT_ORDERED
+    if lock.judged.reason == Reason::TokenNotOrdered
         || lock.specs.is_empty() && lock.boundaries.iter().any(is_malformed)
     {
         return None;
@@ -283,7 +283,7 @@ fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let is_needed = lock.spec.class == LockClass::CorrectnessCritical
         && lock.spec.contract == Contract::AfterActivation;
     // Once there is a proof, the verdict reports this.
-    if !is_needed || lock.judged.reason == reason::CONTRACT_TOO_WEAK {
+    if !is_needed || lock.judged.reason == Reason::ContractTooWeak {
         return Vec::new();
     }
 

@@ -199,14 +199,15 @@ mod tests {
 
     #[test]
     fn every_name_of_the_api_has_a_text_and_no_text_is_obsolete() {
-        let (conditions, reasons) = include_str!("../../../core/src/api/conditions.rs")
-            .split_once("pub mod reason {")
-            .unwrap();
+        let conditions = include_str!("../../../core/src/api/conditions.rs");
         let shown_by_status = BTreeSet::from(["Expired", "Ended"].map(str::to_owned));
         for (kind, expected) in [
             (
                 Kind::Reason,
-                constants(reasons.split_once("\n}\n").unwrap().0),
+                fencedlock_core::api::Reason::NAMES
+                    .iter()
+                    .map(|name| (*name).to_owned())
+                    .collect(),
             ),
             (Kind::Condition, constants(conditions)),
             (Kind::Limit, variants::<LimitName>()),

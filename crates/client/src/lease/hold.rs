@@ -1,7 +1,10 @@
 //! Acquires and renews a lock's Lease, and tracks the epoch (fencing token) granted to that acquisition.
 
 use fencedlock_core::{
-    api::conditions::{find, lock::EPOCH_ACTIVE, reason},
+    api::{
+        Reason,
+        conditions::{find, lock::EPOCH_ACTIVE},
+    },
     epoch::{Epoch, term::LeaseView},
 };
 use futures::StreamExt;
@@ -221,7 +224,10 @@ fn waiting_progress(status: &StatusView, held: &LeaseView) -> Progress {
         // A fault such as a missing permission can keep a running operator from seeing the Lease.
         Some(condition)
             if condition.status != "True"
-                && ![reason::RELEASED, reason::LEASE_MISSING].contains(&&*condition.reason) =>
+                && !matches!(
+                    Reason::named(&condition.reason),
+                    Some(Reason::Released | Reason::LeaseMissing)
+                ) =>
         {
             format!(
                 "{NO_OPERATOR_RESPONSE}. Its last report: {}",

@@ -10,6 +10,7 @@ use super::{
     coverage::{Coverage, NameList},
     guard_mode::GuardMode,
     problem::Problem,
+    reason::Reason,
     refusals::RefusalGroup,
     replication::ReplicationStatus,
 };
@@ -225,6 +226,13 @@ pub struct WriteBoundaryStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 6), inner(length(max = 317)))]
     pub orphaned_guards: Vec<String>,
+}
+
+impl WriteBoundaryStatus {
+    /// The reason for the verdict. `None` without one, and for a reason that this version does not have.
+    pub fn reason(&self) -> Option<Reason> {
+        Reason::named(self.reason.as_deref()?)
+    }
 }
 
 /// The logins that are neither writers, nor in `sharedWith`, nor exempt administrators.

@@ -840,7 +840,7 @@ fn complete_status(schema: &mut Value, plural: &'static str) -> Result<(), CrdEr
         json!({"conditions": [{
             "type": super::conditions::lock::READY,
             "status": "Unknown",
-            "reason": super::conditions::reason::PENDING,
+            "reason": super::Reason::Pending,
             "message": "Waiting for the operator: is it installed and running?",
             "lastTransitionTime": "1970-01-01T00:00:00Z",
         }]}),

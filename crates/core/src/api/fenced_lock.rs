@@ -12,6 +12,7 @@ use super::{
     deletion_policy::DeletionPolicy,
     guard_mode::GuardMode,
     problem::Problem,
+    reason::Reason,
     write_boundary::BoundaryType,
 };
 use crate::epoch::{
@@ -400,6 +401,11 @@ pub struct Lapse {
 }
 
 impl FencedLockStatus {
+    /// The reason for the verdict. `None` without one, and for a reason that this version does not have.
+    pub fn reason(&self) -> Option<Reason> {
+        Reason::named(self.reason.as_deref()?)
+    }
+
     /// Returns the recorded grant or revocation.
     pub fn recorded(&self) -> Option<OwnerRecord<'_>> {
         OwnerRecord::of(self.grant.as_ref(), self.revoked.as_ref())

@@ -22,6 +22,7 @@ mod mysql;
 pub mod names;
 mod postgres;
 mod problem;
+mod reason;
 mod redis;
 mod refusals;
 mod replication;
@@ -57,6 +58,7 @@ pub use postgres::{
     PostgresBoundary, PostgresTable, SecretKeyRef, SharedTable, SqlTables, TableEntry,
 };
 pub use problem::{Fix, Problem, REASON_TO_WRITE};
+pub use reason::Reason;
 pub use redis::{ExemptUser, RedisBoundary, RedisSentinel};
 pub use refusals::{RefusalCause, RefusalGroup};
 pub use replication::{

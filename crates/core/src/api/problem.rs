@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::reason::Reason;
 use crate::util::{schemas::TimeSchema, text::printable};
 
 /// Something that needs attention.
@@ -32,14 +33,19 @@ pub struct Problem {
 
 impl Problem {
     /// A problem without a fix.
-    pub fn new(reason: &str, message: impl Into<String>) -> Self {
+    pub fn new(reason: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
-            reason: reason.to_owned(),
+            reason: reason.into(),
             message: message.into(),
             boundary: None,
             checked_at: None,
             fix: None,
         }
+    }
+
+    /// The reason. `None` for a limit, and for a reason that this version does not have.
+    pub fn reason(&self) -> Option<Reason> {
+        Reason::named(&self.reason)
     }
 
     /// Sets the fix.

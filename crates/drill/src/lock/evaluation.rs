@@ -227,10 +227,9 @@ fn lock_problem(status: &FencedLockStatus) -> Option<String> {
         Some(Verdict::Invalid | Verdict::Violated | Verdict::Unenforced | Verdict::Unproven)
     );
 
-    let reason = status
-        .reason
-        .as_deref()
-        .filter(|reason| is_bad && !is_boundary_reason(reason))?;
+    let reason = status.reason.as_deref().filter(|reason| {
+        is_bad && !fencedlock_core::api::Reason::named(reason).is_some_and(is_boundary_reason)
+    })?;
 
     let message = find(&status.conditions, on_lock::COMPLIANT)
         .map_or("", |condition| condition.message.as_str());

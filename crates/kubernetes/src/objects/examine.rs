@@ -9,7 +9,7 @@ use fencedlock_core::api::{
     subject::parse_service_account,
 };
 use fencedlock_rules::{
-    finding::{Finding, Findings, Obstacle, Reason},
+    finding::{Finding, FindingReason, Findings, Obstacle},
     rbac::RbacPermission,
 };
 use fencedlock_store::{
@@ -155,9 +155,9 @@ fn default_exemptions_note(resolved: &ResolvedTarget) -> Option<String> {
 fn policy_defect(policies: &policies::InstalledPolicies, is_known: bool) -> Option<Finding> {
     let was_installed = !policies.is_absent || is_known;
     let reason = if was_installed {
-        Reason::GuardAltered
+        FindingReason::GuardAltered
     } else {
-        Reason::Unfinished(Obstacle::failure(None))
+        FindingReason::Unfinished(Obstacle::failure(None))
     };
     Some(Finding::new(reason, policies.problem.clone()?))
 }
@@ -363,16 +363,17 @@ impl Kubernetes {
         {
             diagnosis.notes.extend(missing_targets(resolved));
             diagnosis.findings.add(
-                &Reason::TargetShared,
+                &FindingReason::TargetShared,
                 self.fences(resolved).err().map(|error| error.to_string()),
             );
             let uninstalled = uninstalled.as_ref().map(ToString::to_string);
             if request.has_new_crds {
                 diagnosis.notes.extend(uninstalled);
             } else {
-                diagnosis
-                    .findings
-                    .add(&Reason::Unfinished(Obstacle::failure(None)), uninstalled);
+                diagnosis.findings.add(
+                    &FindingReason::Unfinished(Obstacle::failure(None)),
+                    uninstalled,
+                );
             }
         }
 
@@ -554,7 +555,7 @@ impl Kubernetes {
         let mut findings =
             Findings::from_iter(self.limits(resolved, policies.has_carry_policy, fences.all_named));
         findings.extend(policy_defect(policies, request.is_known));
-        findings.add(&Reason::TargetShared, fences.conflict.clone());
+        findings.add(&FindingReason::TargetShared, fences.conflict.clone());
         findings.add_notes(self.notes(resolved, policies));
 
         Examination {

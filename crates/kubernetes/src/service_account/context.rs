@@ -10,8 +10,8 @@ use std::{
 use fencedlock_client::random::random_bytes;
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockStatus, GuardMode, InFlight, ServiceAccountBoundary, WriteBoundary,
-        conditions::reason,
+        FencedLock, FencedLockStatus, GuardMode, InFlight, Reason, ServiceAccountBoundary,
+        WriteBoundary,
     },
     epoch::{Epoch, Holder},
     util::digest::hex,
@@ -258,7 +258,7 @@ impl AccountGuard {
             self.spec.name,
             self.boundary.qualified_lock()
         );
-        (reason::NOT_ENROLLED, message)
+        (Reason::NotEnrolled, message)
     }
 
     pub(super) async fn shared_account(

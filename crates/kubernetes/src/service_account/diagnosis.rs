@@ -1,7 +1,7 @@
 //! Runs those steps of a proof that only read, for a boundary that is not applied yet.
 
 use fencedlock_core::api::{GuardMode, subject::parse_service_account};
-use fencedlock_rules::finding::{Finding, Findings, Obstacle, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, Findings, Obstacle};
 use fencedlock_store::{ClusterDiagnosis, DiagnosisRequest, proof::default_limit};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::Api;
@@ -91,7 +91,7 @@ impl AccountGuard {
         let defect = diagnosis
             .take("its admission policy", installation)
             .and_then(Result::err);
-        diagnosis.findings.add(&Reason::GuardAltered, defect);
+        diagnosis.findings.add(&FindingReason::GuardAltered, defect);
         Some(account)
     }
 }

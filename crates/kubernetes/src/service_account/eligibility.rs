@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use fencedlock_client::apiserver;
 use fencedlock_core::{
-    api::{LenientLease, conditions::reason},
+    api::{LenientLease, Reason},
     epoch::{Holder, pod::PodView},
     util::text::shorten,
 };
@@ -16,7 +16,7 @@ use super::{enrolment::Enrolment, pods, workloads};
 use crate::objects::api_servers::api_error;
 
 /// A condition's reason and message.
-pub(super) type Ineligibility = (&'static str, String);
+pub(super) type Ineligibility = (Reason, String);
 
 /// Checks that the API server can attribute requests of the account to the owner's pod.
 pub(super) fn unidentified_owner(
@@ -30,7 +30,7 @@ pub(super) fn unidentified_owner(
              spec.serviceAccount.name and the lock's spec.coordinator.lease.podNamespace",
             account.namespace, account.name
         );
-        return Some((reason::HOLDER_POD_UNKNOWN, message));
+        return Some((Reason::HolderPodUnknown, message));
     };
 
     let message = format!(
@@ -38,7 +38,7 @@ pub(super) fn unidentified_owner(
          automountServiceAccountToken",
         pod.name_any()
     );
-    (!PodView::from(pod.clone()).has_bound_token).then_some((reason::TOKEN_NOT_BOUND, message))
+    (!PodView::from(pod.clone()).has_bound_token).then_some((Reason::TokenNotBound, message))
 }
 
 /// Checks that the account's pods belong to one workload, and hold at most one Lease. Several Leases can have
@@ -56,7 +56,7 @@ pub(super) async fn shared_account(
              others their own ServiceAccount",
             shorten(&Vec::from_iter(workloads).join(", "), 300)
         );
-        return Ok(Some((reason::ACCOUNT_SHARED, message)));
+        return Ok(Some((Reason::AccountShared, message)));
     }
 
     let names: Vec<_> = pods.iter().map(ResourceExt::name_any).collect();
@@ -88,5 +88,5 @@ pub(super) async fn shared_account(
          election its own ServiceAccount, or set spec.mode to Observe",
         shorten(&held.join(", "), 200)
     );
-    Ok((held.len() > 1).then_some((reason::ACCOUNT_SHARED, message)))
+    Ok((held.len() > 1).then_some((Reason::AccountShared, message)))
 }

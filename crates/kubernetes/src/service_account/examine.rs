@@ -2,9 +2,9 @@
 //! changes to a fence that need no owner, such as a switch to Observe.
 
 use fencedlock_core::api::{
-    Contract, GuardMode, InFlight, Reacquire, Refuse, WritesPerEpoch, conditions::reason,
+    Contract, GuardMode, InFlight, Reacquire, Reason, Refuse, WritesPerEpoch,
 };
-use fencedlock_rules::finding::{self, Finding, Findings, Reason};
+use fencedlock_rules::finding::{self, Finding, FindingReason, Findings};
 use fencedlock_store::{
     Examination, ExamineError, ExamineRequest,
     proof::{
@@ -102,7 +102,7 @@ impl AccountGuard {
             guard.installation.as_deref().unwrap_or("missing")
         );
         report.findings.add(
-            &Reason::TargetShared,
+            &FindingReason::TargetShared,
             guard.role.fence().and_then(|fence| self.conflict(&fence)),
         );
         if !report.is_sound() {
@@ -120,7 +120,7 @@ impl AccountGuard {
             .clone()
             .err()
             .or_else(|| role_defect(&guard, request));
-        report.findings.add(&Reason::GuardAltered, defect);
+        report.findings.add(&FindingReason::GuardAltered, defect);
         if !report.is_sound() {
             return Ok(report);
         }
@@ -151,10 +151,7 @@ impl AccountGuard {
             (GuardMode::Enforce, None) => {
                 let message = "the guard refuses nothing until a pod of the ServiceAccount is activated: check \
                                that one holds the lock's Lease";
-                Ok(unproven(
-                    report,
-                    (reason::NOT_ACTIVATED, message.to_owned()),
-                ))
+                Ok(unproven(report, (Reason::NotActivated, message.to_owned())))
             }
         }
     }
@@ -209,7 +206,7 @@ impl AccountGuard {
             "the guard enforces, and the proof waits {} s for requests that were admitted earlier",
             self.drain_time().as_secs()
         );
-        (reason::DRAINING, message)
+        (Reason::Draining, message)
     }
 
     /// Audits first, so that a report that keeps the last proof has all bypasses and limits.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{GuardMode, InFlight, conditions::reason};
+use fencedlock_core::api::{GuardMode, InFlight, Reason};
 use fencedlock_store::{Activation, Handover, Owner, StoreError};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use tokio::time::timeout;
@@ -57,7 +57,7 @@ impl AccountGuard {
             .fence()
             .unwrap_or_else(|| AccountFence::new(owner));
         if let Some(message) = self.conflict(&before) {
-            return Ok(Handover::HeldBack(reason::TARGET_SHARED, message));
+            return Ok(Handover::HeldBack(Reason::TargetShared, message));
         }
 
         let mut fence = before.clone();

@@ -1,5 +1,6 @@
 //! Replicas that copy only the application's schema.
 
+use fencedlock_core::api::Reason;
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use serde_json::json;
@@ -92,7 +93,10 @@ async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() 
     let declared = shared("Observe", "t");
     let backend = primary.backend(&declared);
     let report = examine(&backend).await;
-    assert_eq!(report.unproven_reason(), Some("SideEffectNotAccepted"));
+    assert_eq!(
+        report.unproven_reason(),
+        Some(Reason::SideEffectNotAccepted)
+    );
     assert!(
         report
             .unfinished()

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 
+use fencedlock_core::api::Reason;
 use fencedlock_store::{Backend, ExamineRequest};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::{eventually, proxy::Proxy};
@@ -432,7 +433,7 @@ mod extended {
         };
         server.grant(&declared("Observe"), &[]);
         let report = examine(&server.backend(&declared("Observe"))).await;
-        assert_eq!(report.unproven_reason(), Some("NotSupported"));
+        assert_eq!(report.unproven_reason(), Some(Reason::NotSupported));
         assert!(
             report
                 .unfinished()

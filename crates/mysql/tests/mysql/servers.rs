@@ -6,6 +6,7 @@ use std::{
     time::Instant,
 };
 
+use fencedlock_core::api::Reason;
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, StoreError};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
@@ -19,7 +20,7 @@ use tokio::{
 async fn assert_unsupported(backend: &MySql, expected: &str) {
     let report = examine(backend).await;
     assert!(
-        report.voids_proof && report.unproven_reason() == Some("NotSupported"),
+        report.voids_proof && report.unproven_reason() == Some(Reason::NotSupported),
         "{report:#?}"
     );
     assert!(report.unfinished().unwrap().contains(expected));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use fencedlock_core::api::Reason;
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Backend, proof::conclude};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
@@ -395,7 +396,10 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
     }
     server.sql("set global innodb_snapshot_isolation = on, binlog_format = 'MIXED'");
     let report = examine(&lock.backend).await;
-    assert_eq!(report.unproven_reason(), Some("SideEffectNotAccepted"));
+    assert_eq!(
+        report.unproven_reason(),
+        Some(Reason::SideEffectNotAccepted)
+    );
     assert!(
         report
             .unfinished()

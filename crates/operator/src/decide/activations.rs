@@ -2,8 +2,7 @@
 
 use fencedlock_core::{
     api::{
-        Fence, LockClass, Reacquire, WriteBoundary,
-        conditions::reason,
+        Fence, LockClass, Reacquire, Reason, WriteBoundary,
         kinds::{PodIdentity, needs_restart_drain},
     },
     epoch::{
@@ -76,23 +75,20 @@ pub(super) fn held_back(
             || owner::unknown_pod_message(&grant.holder),
             |account| owner::unknown_account_pod_message(&grant.holder, account),
         );
-        return Some(ActivationState::HeldBack(
-            reason::HOLDER_POD_UNKNOWN,
-            message,
-        ));
+        return Some(ActivationState::HeldBack(Reason::HolderPodUnknown, message));
     }
 
     let reused = recent::detect_reuse(recent, grant, observed.pod.view(), declared.containers)
         .filter(|_| declared.reacquire == Reacquire::NewProcess);
     if let Some(reused) = reused {
         let message = owner::process_reuse_message(&grant.holder, &reused);
-        return Some(ActivationState::HeldBack(reason::PROCESS_REUSED, message));
+        return Some(ActivationState::HeldBack(Reason::ProcessReused, message));
     }
 
     restart_drain_end(entry, observed, grant, recent).map(|end| {
         let message =
             format!("waiting until {end} for requests that its pod sent before it restarted");
-        ActivationState::HeldBack(reason::DRAINING, message)
+        ActivationState::HeldBack(Reason::Draining, message)
     })
 }
 
@@ -218,7 +214,7 @@ fn activation_at(
         BoundaryEntryState::Present { object, .. } if object.spec.only_checks_transactions() => {
             let cause = "it lists no tables, so nothing would check this grant: list them, and remove transactions";
             blocks_grant(observed, entry)
-                .then(|| ActivationState::HeldBack(reason::FIELD_INVALID, cause.to_owned()))
+                .then(|| ActivationState::HeldBack(Reason::FieldInvalid, cause.to_owned()))
         }
         BoundaryEntryState::Present {
             object,

@@ -267,7 +267,7 @@ fn next_status(
     let mut next = WriteBoundaryStatus {
         observed_generation: boundary.metadata.generation,
         verdict: Some(evaluation.verdict),
-        reason: Some(evaluation.reason.to_owned()),
+        reason: Some(evaluation.reason.into()),
         contract: evaluation.contract,
         conditions: next_conditions(observed, &before, evaluation),
         mode: boundary.spec.guard_mode(),

@@ -1,9 +1,9 @@
 //! The rules for guards whose boundary or lock is deleted (docs/development/design.md, Deleting a boundary or a lock). Pure.
 
 use fencedlock_core::api::{
-    BoundaryVerdict, DeletionPolicy, FencedLock, GuardMode, WriteBoundary, WriteBoundarySpec,
-    WriteBoundaryStatus,
-    conditions::{boundary as on_boundary, find, reason},
+    BoundaryVerdict, DeletionPolicy, FencedLock, GuardMode, Reason, WriteBoundary,
+    WriteBoundarySpec, WriteBoundaryStatus,
+    conditions::{boundary as on_boundary, find},
 };
 use fencedlock_rules::installation::record::Missing;
 
@@ -29,7 +29,7 @@ pub(crate) fn store_of(spec: &WriteBoundarySpec) -> String {
 
 /// Whether the status shows that the guard refuses writes without a claim. `None` if it shows neither.
 pub(crate) fn is_closed(boundary: &WriteBoundary, status: &WriteBoundaryStatus) -> Option<bool> {
-    if status.reason.as_deref() == Some(reason::NOT_ENROLLED) {
+    if status.reason() == Some(Reason::NotEnrolled) {
         return Some(false);
     }
 

@@ -5,8 +5,8 @@ use std::fmt::Debug;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, FencedLockStatus, MAX_BOUNDARIES, WriteBoundaryStatus,
-        conditions::{boundary as on_boundary, find, is_false, lock as on_lock, reason},
+        BoundaryVerdict, FencedLockStatus, MAX_BOUNDARIES, Reason, WriteBoundaryStatus,
+        conditions::{boundary as on_boundary, find, is_false, lock as on_lock},
         kinds::AfterDeletion,
     },
     epoch::{
@@ -67,8 +67,7 @@ pub(crate) fn boundary(
     events.extend(orphans.map(|(_, orphan)| warning("OrphanedGuard", &orphan.message)));
 
     // A void proof needs no Event if a new one has replaced it at once, as after a switchover.
-    let void = void
-        .filter(|_| after.proof.is_none() && after.reason.as_deref() != Some(reason::PROOF_VOID));
+    let void = void.filter(|_| after.proof.is_none() && after.reason() != Some(Reason::ProofVoid));
     events.extend(void.map(|note| warning("ProofVoid", note)));
     events.extend(rolled_back.map(|note| warning("FenceRolledBack", note)));
     events.extend((results.refused > 0).then(|| refused_writes(results, after.observed.is_some())));
@@ -79,7 +78,7 @@ pub(crate) fn boundary(
 /// The condition that reports that the boundary's risk acceptance expires soon, if any.
 fn expires_soon(conditions: &[Condition]) -> Option<&Condition> {
     find(conditions, on_boundary::ACCEPTANCE_LASTS)
-        .filter(|c| c.reason == reason::RISK_ACCEPTANCE_EXPIRES_SOON)
+        .filter(|c| c.reason == Reason::RiskAcceptanceExpiresSoon)
 }
 
 fn warning(reason: &'static str, note: impl Into<String>) -> EventDraft {
@@ -107,18 +106,18 @@ fn boundary_verdict(
         return None;
     }
 
-    let reason = after.reason.as_deref().unwrap_or_default();
+    let reason = after.reason();
     let dedicated_reasons = [
-        reason::BYPASS_FOUND,
-        reason::GUARD_ALTERED,
-        reason::PROBE_FAILED,
-        reason::PROOF_EXPIRED,
-        reason::PROOF_VOID,
+        Reason::BypassFound,
+        Reason::GuardAltered,
+        Reason::ProbeFailed,
+        Reason::ProofExpired,
+        Reason::ProofVoid,
     ];
     let event = dedicated_reasons
         .into_iter()
-        .find(|known| *known == reason)
-        .unwrap_or("VerdictChanged");
+        .find(|known| Some(*known) == reason)
+        .map_or("VerdictChanged", Reason::as_str);
 
     let is_good = matches!(
         after.verdict,
@@ -126,7 +125,7 @@ fn boundary_verdict(
     );
     let is_pending = matches!(
         reason,
-        reason::DRAINING | reason::PROOF_PENDING | reason::OBSERVING | reason::NOT_ACTIVATED
+        Some(Reason::Draining | Reason::ProofPending | Reason::Observing | Reason::NotActivated)
     );
 
     let message = find(&after.conditions, on_boundary::PROVEN).map_or("", |c| &c.message);
@@ -149,22 +148,22 @@ fn ledger(before: &[Condition], after: &[Condition]) -> Option<EventDraft> {
 
     let resolved = || EventDraft {
         warning: false,
-        ..warning(reason::RECONCILED, &condition.message)
+        ..warning(Reason::Reconciled.as_str(), &condition.message)
     };
 
-    let new_problem = problem.map(|reason| warning(reason, &condition.message));
+    let new_problem = problem.map(|reason| warning(reason.as_str(), &condition.message));
     new_problem.or_else(|| (condition.status == "True").then(resolved))
 }
 
 /// The reason of a false `Reconciled` condition, if it names a problem in the ledger.
-fn ledger_problem(conditions: &[Condition]) -> Option<&'static str> {
+fn ledger_problem(conditions: &[Condition]) -> Option<Reason> {
     let condition = find(conditions, on_boundary::RECONCILED).filter(|c| c.status == "False")?;
     let known = [
-        reason::OUTCOMES_UNKNOWN,
-        reason::SENT_MORE_THAN_ONCE,
-        reason::LEDGER_NOT_FENCED,
+        Reason::OutcomesUnknown,
+        Reason::SentMoreThanOnce,
+        Reason::LedgerNotFenced,
     ];
-    known.into_iter().find(|reason| *reason == condition.reason)
+    known.into_iter().find(|reason| condition.reason == *reason)
 }
 
 /// The Event for newly refused writes. In mode Observe (`observes`), they were only counted.
@@ -288,9 +287,9 @@ fn verdict_events(
     emit: &mut impl FnMut(&'static str, bool, String),
 ) {
     let was_critical = find(&before.conditions, on_lock::BOUNDARY_REGISTERED)
-        .is_some_and(|c| c.reason != reason::NOT_REQUIRED && c.reason != reason::MALFORMED);
+        .is_some_and(|c| c.reason != Reason::NotRequired && c.reason != Reason::Malformed);
     let is_efficiency_only = find(&after.conditions, on_lock::BOUNDARY_REGISTERED)
-        .is_some_and(|c| c.reason == reason::NOT_REQUIRED);
+        .is_some_and(|c| c.reason == Reason::NotRequired);
 
     if was_critical && is_efficiency_only {
         let note = "the class was changed from CorrectnessCritical to EfficiencyOnly, so no write boundary has \
@@ -329,9 +328,9 @@ fn health_events(
         let is_fault = is_false(&after.conditions, type_);
         if is_fault != is_false(&before.conditions, type_)
             && (is_fault || type_ == on_lock::REACHABLE)
-            && let Some(reason) = reason::known(&condition.reason)
+            && let Some(reason) = Reason::named(&condition.reason)
         {
-            emit(reason, is_fault, condition.message.clone());
+            emit(reason.as_str(), is_fault, condition.message.clone());
         }
     }
 }
@@ -433,7 +432,7 @@ fn owner_change_event(
             let rule = began
                 .map(|began| format!(" ({:?})", began.rule))
                 .unwrap_or_default();
-            let caveat = if owner.reason == reason::CONTAINER_RESTARTED {
+            let caveat = if owner.reason == Reason::ContainerRestarted {
                 "; its container was restarted"
             } else {
                 ""
@@ -519,12 +518,14 @@ fn held_back_event(
 fn held_back_message(status: &FencedLockStatus) -> Option<String> {
     let condition = find(&status.conditions, on_lock::EPOCH_ACTIVE)?;
     matches!(
-        condition.reason.as_str(),
-        reason::PROCESS_REUSED
-            | reason::HOLDER_POD_UNKNOWN
-            | reason::TOKEN_NOT_BOUND
-            | reason::NOT_ENROLLED
-            | reason::ACCOUNT_SHARED
+        Reason::named(&condition.reason),
+        Some(
+            Reason::ProcessReused
+                | Reason::HolderPodUnknown
+                | Reason::TokenNotBound
+                | Reason::NotEnrolled
+                | Reason::AccountShared
+        )
     )
     .then(|| condition.message.clone())
 }

@@ -6,8 +6,8 @@
 
 use fencedlock_core::{
     api::{
-        FORGET_STANDBY_ANNOTATION, FencedLock, Fix, KeyFences, LimitName, ReplicationStatus,
-        RequiredRecovery, StandbyState, WriteBoundary, conditions::reason,
+        FORGET_STANDBY_ANNOTATION, FencedLock, Fix, KeyFences, LimitName, Reason,
+        ReplicationStatus, RequiredRecovery, StandbyState, WriteBoundary,
     },
     epoch::{
         Epoch, EpochFloor,
@@ -17,7 +17,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     evidence::BoundaryEvidence,
-    finding::{Finding, Obstacle, Reason},
+    finding::{Finding, FindingReason, Obstacle},
     recorded_findings,
 };
 use fencedlock_store::{
@@ -312,7 +312,8 @@ pub(crate) fn apply(
             .as_ref()
             .filter(|_| !seen.examined)
             .map(recorded_findings::limits);
-        let recorded = recorded.and_then(|limits| limits.first(&Reason::Limit(NAME)).cloned());
+        let recorded =
+            recorded.and_then(|limits| limits.first(&FindingReason::Limit(NAME)).cloned());
         findings.prepend(recorded.unwrap_or_else(|| default_limit(NAME)));
     }
 
@@ -338,7 +339,7 @@ pub(crate) fn apply(
              the writers, and run: {}",
             command("recover", boundary)
         );
-        let reason = Reason::Unproven(Obstacle::named(reason::RECOVERY_REQUIRED));
+        let reason = FindingReason::Unproven(Obstacle::named(Reason::RecoveryRequired));
         let recover =
             fix("recover").map(|fix| fix.with_caution("Stop the writers of this lock first."));
         findings.push(Finding::new(reason, message).with_fix(recover));
@@ -347,7 +348,7 @@ pub(crate) fn apply(
             "{cause}: the operator is voiding the earlier claims, and then proves the guard again"
         );
         findings.push(Finding::new(
-            Reason::Unproven(Obstacle::named(reason::PROOF_PENDING)),
+            FindingReason::Unproven(Obstacle::named(Reason::ProofPending)),
             message,
         ));
         seen.proof = None;

@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        FencedLock, Problem, WriteBoundary,
-        conditions::{boundary::GUARD_INSTALLED, find, reason},
+        FencedLock, Problem, Reason, WriteBoundary,
+        conditions::{boundary::GUARD_INSTALLED, find},
     },
     util::text::with_sentence,
 };
@@ -62,7 +62,7 @@ pub(crate) fn note_hidden_problems(boundary: &WriteBoundary, problem: &mut Probl
         "Until the boundary has its lock, its permissions, bypasses and coverage are not checked";
     let is_unchecked =
         || !has_database_guard(boundary) && postponement_reason(boundary, None, None).is_some();
-    if problem.reason == reason::LOCK_NOT_FOUND && is_unchecked() {
+    if problem.reason == Reason::LockNotFound && is_unchecked() {
         problem.message = with_sentence(&problem.message, NOTE);
     }
 }
@@ -98,16 +98,11 @@ mod tests {
     #[test]
     fn a_missing_lock_says_that_it_hides_other_problems_only_where_it_does() {
         for (type_, mode, cause, has_note) in [
-            ("Kubernetes", "Enforce", reason::LOCK_NOT_FOUND, true),
-            ("ServiceAccount", "Enforce", reason::LOCK_NOT_FOUND, true),
-            (
-                "ServiceAccount",
-                "Enforce",
-                reason::PLACEHOLDER_FOUND,
-                false,
-            ),
-            ("ServiceAccount", "Observe", reason::LOCK_NOT_FOUND, false),
-            ("Redis", "Enforce", reason::LOCK_NOT_FOUND, false),
+            ("Kubernetes", "Enforce", Reason::LockNotFound, true),
+            ("ServiceAccount", "Enforce", Reason::LockNotFound, true),
+            ("ServiceAccount", "Enforce", Reason::PlaceholderFound, false),
+            ("ServiceAccount", "Observe", Reason::LockNotFound, false),
+            ("Redis", "Enforce", Reason::LockNotFound, false),
         ] {
             let spec = json!({"lockRef": {"name": "a"}, "type": type_, "mode": mode});
             let boundary = WriteBoundary::new("b", serde_json::from_value(spec).unwrap());

@@ -2,9 +2,9 @@
 
 use fencedlock_core::{
     api::{
-        FencedLockStatus, Lapse, LimitName, OwnerTerm, ReplicationStatus, Standby, StandbyState,
-        WriteBoundary,
-        conditions::{Truth, find, lock as on_lock, reason},
+        FencedLockStatus, Lapse, LimitName, OwnerTerm, Reason, ReplicationStatus, Standby,
+        StandbyState, WriteBoundary,
+        conditions::{Truth, find, lock as on_lock},
     },
     epoch::{recorded::GrantState, term::LeaseView},
 };
@@ -35,7 +35,7 @@ pub(crate) fn replication_from_verdict(boundary: &WriteBoundary) -> ReplicationS
             .push(Standby::new(UNNAMED.to_owned(), StandbyState::AtRisk));
     }
 
-    if status.reason.as_deref() == Some(reason::RECOVERY_REQUIRED) {
+    if status.reason() == Some(Reason::RecoveryRequired) {
         require_recovery(
             &mut known,
             "the store may have lost commits".to_owned(),

@@ -2,7 +2,7 @@
 //! and the operator activates no new one (docs/development/design.md, Recovery).
 
 use fencedlock_core::{api::BoundaryType, util::text::and_more};
-use fencedlock_rules::finding::{Finding, FindingSubject, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, FindingSubject};
 use fencedlock_store::proof::OtherGuard;
 
 use crate::objects::key::ObjectKey;
@@ -32,7 +32,7 @@ pub(crate) fn orphan(guard: &OtherGuard, type_: BoundaryType) -> Option<Finding>
         .replace("TARGETS", &format!("{first}{more}"));
 
     Some(
-        Finding::new(Reason::OrphanedGuard, message)
+        Finding::new(FindingReason::OrphanedGuard, message)
             .about(FindingSubject::OtherGuard(guard.boundary.clone())),
     )
 }

@@ -3,7 +3,7 @@
 //! Start with [`Refusals`].
 
 use fencedlock_core::{
-    api::{Fence, RefusalCause, RefusalGroup, RefusedWrites, WriteBoundary, conditions::reason},
+    api::{Fence, Reason, RefusalCause, RefusalGroup, RefusedWrites, WriteBoundary},
     epoch::Epoch,
     util::text::{shorten, truncate_to_seconds},
 };
@@ -207,7 +207,7 @@ fn counts_by_cause(
 fn event(boundary: &str, group: &RefusalGroup) -> EventDraft {
     let (reason, warning) = match group.cause {
         RefusalCause::FormerOwner => ("FormerOwnerRefused", false),
-        RefusalCause::NoClaim => (reason::WRITES_WITHOUT_CLAIM, true),
+        RefusalCause::NoClaim => (Reason::WritesWithoutClaim.as_str(), true),
         _ => ("WritesRefused", true),
     };
     EventDraft {

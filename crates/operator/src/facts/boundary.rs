@@ -4,7 +4,7 @@ use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::{
     conditions::health::StoreHealth,
     evidence::{BoundaryEvidence, Evidence, LockState},
-    finding::{Finding, Reason},
+    finding::{Finding, FindingReason},
     schema::FieldError,
     transactions,
 };
@@ -177,7 +177,7 @@ fn evidence_without_proof(declaration: &Declaration) -> Evidence {
 fn can_terminate(report: &Examination) -> Option<Result<(), String>> {
     let obstacle = report
         .findings
-        .first(&Reason::CannotTerminate)
+        .first(&FindingReason::CannotTerminate)
         .map(|finding| Err(finding.message.clone()));
     obstacle.or_else(|| report.findings.unfinished().is_none().then_some(Ok(())))
 }

@@ -1,8 +1,8 @@
 //! The ledger of a boundary, and the guards that fence it.
 
 use fencedlock_core::api::{
-    GuardMode, Ledger, WriteBoundary,
-    conditions::{ConditionDraft, boundary as on_boundary, find, reason},
+    GuardMode, Ledger, Reason, WriteBoundary,
+    conditions::{ConditionDraft, boundary as on_boundary, find},
 };
 use fencedlock_rules::ledger::{LedgerFacts, LedgerState, reconciled};
 
@@ -25,7 +25,7 @@ pub(super) fn condition(
         .as_ref()
         .and_then(|status| find(&status.conditions, on_boundary::RECONCILED));
     let is_current = recorded.is_some_and(|c| {
-        c.observed_generation == boundary.metadata.generation && c.reason != reason::LEDGER_UNREAD
+        c.observed_generation == boundary.metadata.generation && c.reason != Reason::LedgerUnread
     });
     // Keep the existing condition until this process has read the ledger.
     if state == LedgerState::NotYet && is_current {

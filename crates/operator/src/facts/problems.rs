@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{Problem, WriteBoundary, conditions::reason};
+use fencedlock_core::api::{Problem, Reason, WriteBoundary};
 use fencedlock_rules::{
     SetupFault, evidence::LockState, problems, problems::predicted::StoreReading,
     shared_writer::SharedWriter,
@@ -54,7 +54,7 @@ async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading
     });
     reading
         .diagnosis
-        .extend(outage.map(|error| Problem::new(reason::STORE_UNREACHABLE, error.to_string())));
+        .extend(outage.map(|error| Problem::new(Reason::StoreUnreachable, error.to_string())));
 
     if reading
         .faults
@@ -127,7 +127,7 @@ fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Ve
     let others = recorded
         .into_iter()
         .flatten()
-        .filter(|problem| problem.reason != reason::LOCK_NOT_FOUND);
+        .filter(|problem| problem.reason != Reason::LockNotFound);
     [mistyped].into_iter().chain(others).collect()
 }
 

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use fencedlock_core::api::{
-    Fenced, FencedLock, LockClass, OwnerGrant, Problem, Verdict,
-    conditions::{is_false, lock as on_lock, reason},
+    Fenced, FencedLock, LockClass, OwnerGrant, Problem, Reason, Verdict,
+    conditions::{is_false, lock as on_lock},
 };
 use k8s_openapi::jiff::Timestamp;
 
@@ -68,7 +68,7 @@ impl Protection {
                 .is_some_and(|status| is_false(&status.conditions, on_lock::REACHABLE)),
             is_locked_out: problems
                 .iter()
-                .any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
+                .any(|problem| problem.reason == Reason::WritesWithoutClaim),
             // An accepted risk alone protects nothing.
             was_protected: verdict >= Some(Verdict::RiskAccepted)
                 && status.and_then(|status| status.fenced) != Some(Fenced::No),

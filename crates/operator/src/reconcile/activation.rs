@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{BoundaryVerdict, FencedLock, WriteBoundary, conditions::reason},
+    api::{BoundaryVerdict, FencedLock, Reason, WriteBoundary},
     epoch::grant::GrantOutcome,
 };
 use fencedlock_store::{Handover, Owner};
@@ -191,12 +191,12 @@ fn finished_activation(
         Handover::Draining(progress) => {
             proofs.fence_draining(key, owner);
             Err(JobFailure {
-                reason: Some(reason::DRAINING),
+                reason: Some(Reason::Draining),
                 ..JobFailure::transient(progress)
             })
         }
         Handover::HeldBack(reason, message) => {
-            if matches!(reason, reason::NOT_ENROLLED | reason::TARGET_SHARED) {
+            if matches!(reason, Reason::NotEnrolled | Reason::TargetShared) {
                 // Enrolling the account for another lock orphans its fence without any deletion.
                 deletions.notify_one();
             }

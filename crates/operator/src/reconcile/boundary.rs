@@ -4,8 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundaryVerdict, FencedLock, Problem, WriteBoundary, WriteBoundaryStatus,
-    conditions::{self, ConditionDraft, Truth, boundary as on_boundary, reason},
+    BoundaryVerdict, FencedLock, Problem, Reason, WriteBoundary, WriteBoundaryStatus,
+    conditions::{self, ConditionDraft, Truth, boundary as on_boundary},
 };
 use fencedlock_rules::{
     coverage::{Guard, GuardId, declared_ids},
@@ -288,13 +288,13 @@ async fn malformed(
         ConditionDraft::new(
             on_boundary::READY,
             Truth::False,
-            reason::MALFORMED,
+            Reason::Malformed,
             &message,
         ),
         ConditionDraft::new(
             on_boundary::PROVEN,
             Truth::False,
-            reason::MALFORMED,
+            Reason::Malformed,
             &message,
         ),
     ];
@@ -302,8 +302,8 @@ async fn malformed(
     let fields = json!({
         "observedGeneration": generation,
         "verdict": BoundaryVerdict::Invalid,
-        "reason": reason::MALFORMED,
-        "problems": bounded(vec![Problem::new(reason::MALFORMED, &message)], BOUNDARY_BOUNDS),
+        "reason": Reason::Malformed,
+        "problems": bounded(vec![Problem::new(Reason::Malformed, &message)], BOUNDARY_BOUNDS),
         "conditions": conditions::merge(&before, findings, generation, Timestamp::now()),
     });
 

@@ -8,8 +8,8 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        Fenced, FencedLock, Problem, Verdict,
-        conditions::{find, lock as on_lock, reason},
+        Fenced, FencedLock, Problem, Reason, Verdict,
+        conditions::{find, lock as on_lock},
     },
     epoch::{
         grant::{GrantOutcome, LeaseRead},
@@ -445,13 +445,13 @@ async fn malformed(
     let fields = json!({
         "observedGeneration": generation,
         "verdict": Verdict::Invalid,
-        "reason": reason::MALFORMED,
+        "reason": Reason::Malformed,
         "fenced": Fenced::No,
         "fencedAs": null,
         "mayStillRefuse": null,
         "lapse": null,
         "validUntil": null,
-        "problems": problems::bounded(vec![Problem::new(reason::MALFORMED, &message)], problems::LOCK_BOUNDS),
+        "problems": problems::bounded(vec![Problem::new(Reason::Malformed, &message)], problems::LOCK_BOUNDS),
         "conditions": conditions,
     });
 

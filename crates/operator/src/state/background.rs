@@ -14,6 +14,7 @@ use std::{
 };
 
 use fencedlock_core::api::Problem;
+use fencedlock_core::api::Reason;
 use fencedlock_rules::SetupFault;
 use fencedlock_store::{Backend, StoreError};
 use parking_lot::Mutex;
@@ -85,7 +86,7 @@ pub(crate) struct JobFailure {
     /// Whether the failure is evidence against the boundary's last proof.
     pub(crate) voids_proof: bool,
     /// The condition reason, if the backend held an activation back.
-    pub(crate) reason: Option<&'static str>,
+    pub(crate) reason: Option<Reason>,
     /// The mistake in the store's set-up that caused the failure, if there is one.
     pub(crate) fault: Option<SetupFault>,
     /// Everything that the backend found wrong with its store after a proof attempt failed.

@@ -3,12 +3,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::api::{Coverage, LimitName, ProofSchedule, WriteBoundary, conditions::reason};
+use fencedlock_core::api::{Coverage, LimitName, ProofSchedule, Reason, WriteBoundary};
 use fencedlock_rules::{
     coverage,
     coverage::{Gaps, Permissions, Writable},
     evidence::BoundaryEvidence,
-    finding::{Finding, Reason},
+    finding::{Finding, FindingReason},
     recorded_findings,
 };
 use fencedlock_store::{PermissionReader, StoreError, proof::default_limit, weak_map::WeakMap};
@@ -153,11 +153,11 @@ impl CoverageRecord {
         let is_uncovered =
             is_uncovered.or_else(|| recorded_result(boundary, self.failure.is_some()));
 
-        seen.findings.remove(&Reason::Limit(NAME));
+        seen.findings.remove(&FindingReason::Limit(NAME));
         if is_uncovered == Some(true) {
             let recorded = || {
                 recorded_findings::limits(boundary.status.as_ref()?)
-                    .first(&Reason::Limit(NAME))
+                    .first(&FindingReason::Limit(NAME))
                     .cloned()
             };
             let limit = detail
@@ -452,8 +452,8 @@ fn recorded_result(boundary: &WriteBoundary, has_failed: bool) -> Option<bool> {
     // These verdicts are reached only with a proof that counts, and so only after a check of this generation.
     let was_checked = status.contract.is_some()
         || matches!(
-            status.reason.as_deref(),
-            Some(reason::LIMIT_NOT_ACCEPTED | reason::NOT_ACTIVATED | reason::FENCE_NOT_DURABLE)
+            status.reason(),
+            Some(Reason::LimitNotAccepted | Reason::NotActivated | Reason::FenceNotDurable)
         );
     (was_checked && (status.coverage.is_some() || !has_failed)).then_some(false)
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{WriteBoundary, conditions::reason};
+use fencedlock_core::api::{Reason, WriteBoundary};
 use fencedlock_rules::ledger::{Counts, LedgerState, is_fenced};
 use fencedlock_store::StoreError;
 use futures::future::BoxFuture;
@@ -31,11 +31,11 @@ pub(crate) struct Ledgers(PeriodicJob<LedgerRecord, Counts>);
 
 impl Ledgers {
     /// The totals of unreconciled operations and unreadable ledgers, by condition reason.
-    pub(crate) fn unreconciled(&self) -> [(&'static str, u64); 3] {
+    pub(crate) fn unreconciled(&self) -> [(Reason, u64); 3] {
         let mut unreconciled = [
-            (reason::OUTCOMES_UNKNOWN, 0),
-            (reason::SENT_MORE_THAN_ONCE, 0),
-            (reason::LEDGER_UNREAD, 0u64),
+            (Reason::OutcomesUnknown, 0),
+            (Reason::SentMoreThanOnce, 0),
+            (Reason::LedgerUnread, 0u64),
         ];
 
         self.0.for_each(|known| {

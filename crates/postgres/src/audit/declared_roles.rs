@@ -1,7 +1,7 @@
 //! Checks that the roles in a spec exist, and that the probes can write its tables as them.
 
 use fencedlock_core::{
-    api::{Fix, PostgresBoundary, Problem, conditions::reason},
+    api::{Fix, PostgresBoundary, Problem, Reason},
     util::sql::render,
 };
 use fencedlock_rules::SetupFault;
@@ -23,7 +23,7 @@ pub(crate) async fn existing(session: &Session) -> Result<Vec<String>, StoreErro
 pub(crate) async fn check(session: &Session, spec: &PostgresBoundary) -> Result<(), StoreError> {
     let first = problems(session, spec).await?.into_iter().next();
     first.map_or(Ok(()), |problem| {
-        let is_missing = problem.reason == reason::ROLE_MISSING;
+        let is_missing = problem.reason == Reason::RoleMissing;
         let fault = if is_missing {
             SetupFault::RoleMissing
         } else {
@@ -68,7 +68,7 @@ fn describe(field: &str, row: &Row) -> Problem {
 
     if row.get("is_missing") {
         let message = format!("{field}: there is no role {name:?}: create it, or correct the name");
-        return Problem::new(reason::ROLE_MISSING, message);
+        return Problem::new(Reason::RoleMissing, message);
     }
 
     let cause =
@@ -77,7 +77,7 @@ fn describe(field: &str, row: &Row) -> Problem {
         let message = format!(
             "{cause}, and must not join an administrator: let the application write as an ordinary role"
         );
-        return Problem::new(reason::PRIVILEGE_MISSING, message);
+        return Problem::new(Reason::PrivilegeMissing, message);
     }
 
     if row.get("ends_password_login") {
@@ -85,9 +85,9 @@ fn describe(field: &str, row: &Row) -> Problem {
             "{cause}, and must not join it, because Amazon RDS accepts no password from a member of rds_iam or \
              rds_ad: give its privileges to a new role, grant that role to {name:?}, and list the new role instead"
         );
-        return Problem::new(reason::PRIVILEGE_MISSING, message);
+        return Problem::new(Reason::PrivilegeMissing, message);
     }
 
-    Problem::new(reason::PRIVILEGE_MISSING, format!("{cause}: {grant}"))
+    Problem::new(Reason::PrivilegeMissing, format!("{cause}: {grant}"))
         .with_fix(Fix::sql([format!("{grant};")]))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::{
-    api::{Fix, PostgresBoundary, Problem, REASON_TO_WRITE, conditions::reason},
+    api::{Fix, PostgresBoundary, Problem, REASON_TO_WRITE, Reason},
     util::text::{and_more, examples, plural},
 };
 use fencedlock_rules::finding::Finding;
@@ -142,7 +142,7 @@ impl Exemptions {
     /// A problem for each entry that matches no role.
     pub(crate) fn problems(&self) -> impl Iterator<Item = Problem> {
         self.unknown()
-            .map(|role| Problem::new(reason::NOTHING_MATCHED, describe_unknown(role, "")))
+            .map(|role| Problem::new(Reason::NothingMatched, describe_unknown(role, "")))
     }
 
     fn unknown(&self) -> impl Iterator<Item = &String> {

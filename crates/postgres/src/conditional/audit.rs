@@ -2,7 +2,7 @@
 
 use fencedlock_core::api::{ConditionalUpdate, LimitName, WritesPerEpoch};
 use fencedlock_rules::{
-    finding::{Finding, Findings, Reason},
+    finding::{Finding, FindingReason, Findings},
     statement,
     statement::Statement,
 };
@@ -83,7 +83,7 @@ impl StatementAudit {
     pub(super) fn results(&self, fence_column: &str) -> Findings {
         let mut findings: Findings = self.bypasses.iter().cloned().collect();
         findings.advise(self.exemptions.problems());
-        findings.add(&Reason::NotDurable, self.not_durable.clone());
+        findings.add(&FindingReason::NotDurable, self.not_durable.clone());
         findings.add_notes(self.exemptions.notes());
 
         if let Some(role) = self.epoch_writers.first() {

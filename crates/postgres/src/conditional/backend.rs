@@ -3,12 +3,11 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    ConditionalUpdate, Contract, GuardMode, PostgresBoundary, Problem, WritesPerEpoch,
-    conditions::reason,
+    ConditionalUpdate, Contract, GuardMode, PostgresBoundary, Problem, Reason, WritesPerEpoch,
 };
 use fencedlock_rules::{
     SetupFault,
-    finding::{Finding, Obstacle, Reason},
+    finding::{Finding, FindingReason, Obstacle},
     statement,
     statement::Statement,
     typos,
@@ -205,7 +204,7 @@ impl Conditional {
         }
         for missing in &installed.missing {
             problems.push(Problem::new(
-                reason::TABLE_MISSING,
+                Reason::TableMissing,
                 missing.error.to_string(),
             ));
         }
@@ -232,20 +231,20 @@ impl Conditional {
         .await?;
 
         let mut findings = audit.results(&self.declared.fence_column);
-        findings.add(&Reason::OwnerRefused, table::column_defects(&column));
+        findings.add(&FindingReason::OwnerRefused, table::column_defects(&column));
         findings.extend(profile_limits(&self.profile()));
         let trigger = self
             .interfering_trigger(&session, &installed, &statement)
             .await?;
         findings.add(
-            &Reason::Unfinished(Obstacle::failure(None)),
+            &FindingReason::Unfinished(Obstacle::failure(None)),
             trigger.into_iter().chain(unprovable(&statement, &column)),
         );
 
         // A server that hides its standbys must not hide the other problems.
         match server::inspect(&session, &installed, &ReplicationLog::default()).await {
             Ok(server) => {
-                findings.add(&Reason::NotDurable, server.not_durable);
+                findings.add(&FindingReason::NotDurable, server.not_durable);
                 findings.extend(server.limits);
             }
             Err(error) => findings.push(Finding::failed_check(error.to_string(), error.fault())),
@@ -315,9 +314,10 @@ impl Conditional {
         }
 
         let obstacle = trigger.or_else(|| unprovable(&statement, &column));
-        examination
-            .findings
-            .add(&Reason::Unfinished(Obstacle::failure(None)), obstacle);
+        examination.findings.add(
+            &FindingReason::Unfinished(Obstacle::failure(None)),
+            obstacle,
+        );
         Ok(Examination {
             exempt_logins: Some(audit.exemptions.logins()),
             ..examination
@@ -348,7 +348,7 @@ impl Conditional {
         if let Some(cause) = server.not_durable {
             examination
                 .findings
-                .replace(Finding::new(Reason::NotDurable, cause));
+                .replace(Finding::new(FindingReason::NotDurable, cause));
         }
         for limit in server.limits {
             examination.findings.prepend(limit);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fencedlock_core::{
-    api::{Fix, GuardMode, Problem, conditions::reason},
+    api::{Fix, GuardMode, Problem, Reason},
     util::sql::render,
 };
 use fencedlock_rules::SetupFault;
@@ -404,7 +404,7 @@ pub(crate) async fn privilege_problems_of(
 /// Turns an entry of [`missing_privileges`] into a problem with its fix.
 fn privilege_problem((message, statement): (String, Option<String>)) -> Problem {
     Problem::new(
-            reason::PRIVILEGE_MISSING,
+            Reason::PrivilegeMissing,
             format!(
                 "the operator cannot install the guard, because {message}. Until it can, a new owner may be \
                  unable to start"

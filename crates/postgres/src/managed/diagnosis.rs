@@ -1,8 +1,8 @@
 //! Lists everything that a database lacks for its guard. A proof stops at the first such error.
 
-use fencedlock_core::api::{Problem, conditions::reason};
+use fencedlock_core::api::{Problem, Reason};
 use fencedlock_rules::{
-    finding::{Finding, Findings, Reason},
+    finding::{Finding, FindingReason, Findings},
     spec_changes, typos,
     typos::KnownNames,
 };
@@ -64,11 +64,11 @@ impl Postgres {
         let mut problems = declared_roles::problems(session, &self.spec).await?;
         let missing = installed.missing.iter();
         problems.extend(
-            missing.map(|missing| Problem::new(reason::TABLE_MISSING, missing.error.to_string())),
+            missing.map(|missing| Problem::new(Reason::TableMissing, missing.error.to_string())),
         );
         let key_columns = keys::require_key_columns(&template, &installed).err();
         problems
-            .extend(key_columns.map(|error| Problem::new(reason::INCONCLUSIVE, error.to_string())));
+            .extend(key_columns.map(|error| Problem::new(Reason::Inconclusive, error.to_string())));
 
         let mut findings = self
             .audit_findings(session, since, &template, &installed)
@@ -128,12 +128,12 @@ impl Postgres {
 
         let conflict =
             install::conflicting_guard(&session.client, template, &installed.tables).await?;
-        findings.add(&Reason::TargetShared, conflict);
+        findings.add(&FindingReason::TargetShared, conflict);
 
         // A server that hides its standbys must not hide the other problems.
         match server::inspect(session, installed, &ReplicationLog::default()).await {
             Ok(server) => {
-                findings.add(&Reason::NotDurable, server.not_durable);
+                findings.add(&FindingReason::NotDurable, server.not_durable);
                 findings.extend(server.limits);
             }
             Err(error) => findings.push(Finding::failed_check(error.to_string(), error.fault())),

@@ -6,7 +6,7 @@ use fencedlock_core::{
     epoch::{Epoch, EpochFloor},
     util::text::examples,
 };
-use fencedlock_rules::{SetupFault, finding::Reason};
+use fencedlock_rules::{SetupFault, finding::FindingReason};
 use fencedlock_store::{
     Activation, Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
     proof::{Outcome, Probe, ProbeResults},
@@ -94,7 +94,7 @@ impl Postgres {
                 installed.hash.clone().unwrap_or_default(),
             )
         };
-        report.findings.add(&Reason::GuardAltered, altered);
+        report.findings.add(&FindingReason::GuardAltered, altered);
         report.last_claim_at = installed
             .record
             .as_ref()
@@ -175,7 +175,9 @@ impl Postgres {
             && let Some(altered) =
                 self.describe_alteration(&ExamineRequest::default(), &installed, &differences)
         {
-            report.findings.add(&Reason::GuardAltered, Some(altered));
+            report
+                .findings
+                .add(&FindingReason::GuardAltered, Some(altered));
             report.answers = None;
         }
     }

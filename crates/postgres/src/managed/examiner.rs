@@ -1,10 +1,10 @@
 //! The phases of a managed guard's proof, in the order in which [`Examiner::run`] calls them.
 
 use fencedlock_core::{
-    api::{GuardMode, conditions::reason},
+    api::{GuardMode, Reason},
     epoch::EpochFloor,
 };
-use fencedlock_rules::finding::{Finding, Obstacle, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, Obstacle};
 use fencedlock_store::{Examination, ExamineError, StoreError, sql_rules};
 use tokio::time::Instant;
 
@@ -215,7 +215,9 @@ impl Examiner<'_> {
             install::conflicting_guard(&self.session.client, self.template, &self.installed.tables)
                 .await?;
 
-        self.examination.findings.add(&Reason::TargetShared, shared);
+        self.examination
+            .findings
+            .add(&FindingReason::TargetShared, shared);
         self.examination.others = database
             .other_guards(self.session, self.since, &names.boundary)
             .await?;
@@ -293,7 +295,7 @@ impl Examiner<'_> {
         if let Some(cause) = hypertables::obstacle(self.template, &self.installed.tables) {
             self.examination
                 .findings
-                .end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
+                .end_early(Obstacle::named(Reason::NotSupported), cause);
             self.examination.voids_proof = true;
             return Ok(());
         }
@@ -356,7 +358,7 @@ impl Examiner<'_> {
 
         self.examination.server = server.identity;
         let findings = &mut self.examination.findings;
-        findings.add(&Reason::NotDurable, server.not_durable);
+        findings.add(&FindingReason::NotDurable, server.not_durable);
         findings.extend(server.limits);
         findings.add_notes(server.notes.into_iter().chain(server.service_note));
 
@@ -403,7 +405,9 @@ impl Examiner<'_> {
             let obstacle =
                 termination::obstacle(session, &self.backend.names, &self.backend.spec, record)
                     .await?;
-            examination.findings.add(&Reason::CannotTerminate, obstacle);
+            examination
+                .findings
+                .add(&FindingReason::CannotTerminate, obstacle);
         }
         Ok(())
     }

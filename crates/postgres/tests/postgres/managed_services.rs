@@ -1,6 +1,6 @@
 //! Managed services and extensions, imitated with their roles, settings and functions (docs/managed-databases.md).
 
-use fencedlock_core::api::{GuardMode, LimitName, WritesPerEpoch};
+use fencedlock_core::api::{GuardMode, LimitName, Reason, WritesPerEpoch};
 use fencedlock_store::{Backend, ExamineRequest};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
@@ -228,7 +228,7 @@ async fn a_hypertable_is_not_supported_and_can_be_left_out() {
         let examination = world.report().await.unwrap();
         assert_eq!(
             (examination.unproven_reason(), examination.voids_proof),
-            (Some("NotSupported"), true),
+            (Some(Reason::NotSupported), true),
             "{examination:#?}"
         );
         assert!(

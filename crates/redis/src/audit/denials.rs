@@ -7,7 +7,7 @@
 use std::{collections::HashMap, time::Duration};
 
 use fencedlock_core::{
-    api::{Fix, Problem, conditions::reason},
+    api::{Fix, Problem, Reason},
     util::text::shorten,
 };
 use fencedlock_rules::refusals::QUIET_PERIOD;
@@ -170,7 +170,7 @@ impl Lockout {
             shorten(user, 64),
             QUIET_PERIOD.as_mins()
         );
-        Problem::new(reason::WRITES_WITHOUT_CLAIM, message)
+        Problem::new(Reason::WritesWithoutClaim, message)
     }
 }
 
@@ -189,7 +189,7 @@ fn unlisted_key(key: &str) -> Problem {
     let fix = Fix::spec(&json!({"redis": {"keys": [key]}}))
         .filter(|_| is_plain && !key.starts_with("fencedlock:"));
 
-    Problem::new(reason::WRITES_WITHOUT_CLAIM, message)
+    Problem::new(Reason::WritesWithoutClaim, message)
         .with_fix(fix.map(|fix| fix.with_caution(ADDS_KEY)))
 }
 

@@ -10,7 +10,7 @@
 //! user belongs to one node, can be written on a replica, and is never evicted.
 
 use fencedlock_core::{
-    api::{GuardMode, Problem, conditions::reason},
+    api::{GuardMode, Problem, Reason},
     util::text::shorten,
 };
 use fencedlock_rules::finding::Finding;
@@ -272,7 +272,7 @@ impl UserStore {
         let message = "a restart would undo the changes to the server's users, because it has no writable aclfile and \
                        ACL SAVE has failed. That can remove the operator's user and reopen default. Declare the users of \
                        ACL LIST, except those of owners, in an aclfile or in the configuration, and restart the server";
-        is_unsaved.then(|| Problem::new(reason::FENCE_NOT_DURABLE, message).into())
+        is_unsaved.then(|| Problem::new(Reason::FenceNotDurable, message).into())
     }
 
     /// Settings that let no former owner write, but that the administrator should know about.

@@ -33,7 +33,7 @@ fn kubernetes(mode: &str, covers: &[&str]) -> WriteBoundarySpec {
     spec(&value)
 }
 
-fn add(seen: &mut BoundaryEvidence, reason: Reason) {
+fn add(seen: &mut BoundaryEvidence, reason: FindingReason) {
     seen.findings.push(Finding::new(reason, "x"));
 }
 
@@ -56,28 +56,30 @@ fn mode_observe_promises_nothing_and_is_never_violated() {
     for (findings, reason) in [
         (
             BoundaryEvidence {
-                findings: [Finding::new(Reason::WriterBypass, "x")]
+                findings: [Finding::new(FindingReason::WriterBypass, "x")]
                     .into_iter()
                     .collect(),
                 ..passing_findings()
             },
-            reason::BYPASS_FOUND,
+            Reason::BypassFound,
         ),
         (
             BoundaryEvidence {
-                findings: [Finding::new(Reason::Bypass, "x")].into_iter().collect(),
-                ..passing_findings()
-            },
-            reason::BYPASS_FOUND,
-        ),
-        (
-            BoundaryEvidence {
-                findings: [Finding::new(Reason::GuardAltered, "x")]
+                findings: [Finding::new(FindingReason::Bypass, "x")]
                     .into_iter()
                     .collect(),
                 ..passing_findings()
             },
-            reason::GUARD_ALTERED,
+            Reason::BypassFound,
+        ),
+        (
+            BoundaryEvidence {
+                findings: [Finding::new(FindingReason::GuardAltered, "x")]
+                    .into_iter()
+                    .collect(),
+                ..passing_findings()
+            },
+            Reason::GuardAltered,
         ),
     ] {
         let evidence = Evidence::Seen(Box::new(findings));
@@ -107,12 +109,12 @@ fn fence_that_does_not_match_the_revocation_is_unproven() {
     };
     assert_eq!(
         at(2, ""),
-        (BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED)
+        (BoundaryVerdict::Proven, Reason::AllProbesPassed)
     );
     for (epoch, holder) in [(1, "a"), (2, "a"), (1, "")] {
         assert_eq!(
             at(epoch, holder),
-            (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED),
+            (BoundaryVerdict::Unproven, Reason::NotActivated),
             "{epoch} {holder}"
         );
     }
@@ -139,7 +141,7 @@ fn fence_that_admits_an_earlier_owner_of_a_vacant_lock_is_unproven() {
     };
     assert_eq!(
         at(Some((1, "a")), 3),
-        (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED)
+        (BoundaryVerdict::Unproven, Reason::NotActivated)
     );
     // A fence admits no earlier owner if it names the last owner, has no holder, is ahead of the lock or is
     // absent.
@@ -228,7 +230,7 @@ fn invalid_proof_stays_invalid_after_a_restart() {
             &Evidence::Seen(Box::new(findings)),
             &vacant
         ),
-        (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED)
+        (BoundaryVerdict::Unproven, Reason::NotActivated)
     );
 }
 
@@ -286,7 +288,7 @@ fn verdict_of(
     spec: &WriteBoundarySpec,
     evidence: &Evidence,
     lock: &LockState,
-) -> (BoundaryVerdict, &'static str) {
+) -> (BoundaryVerdict, Reason) {
     let evaluation = evaluate(&BoundaryVerdictInput {
         spec,
         field_errors: &[],
@@ -316,25 +318,25 @@ fn an_external_receiver_is_never_proven() {
     for (expires, expected) in [
         (
             None,
-            (BoundaryVerdict::CannotEnforce, reason::CANNOT_ENFORCE),
+            (BoundaryVerdict::CannotEnforce, Reason::CannotEnforce),
         ),
         (
             Some(NOW - 1),
             (
                 BoundaryVerdict::CannotEnforce,
-                reason::RISK_ACCEPTANCE_EXPIRED,
+                Reason::RiskAcceptanceExpired,
             ),
         ),
         (
             Some(NOW),
             (
                 BoundaryVerdict::CannotEnforce,
-                reason::RISK_ACCEPTANCE_EXPIRED,
+                Reason::RiskAcceptanceExpired,
             ),
         ),
         (
             Some(NOW + 1),
-            (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED),
+            (BoundaryVerdict::RiskAccepted, Reason::RiskAccepted),
         ),
     ] {
         for evidence in [
@@ -374,7 +376,7 @@ fn missing_backend_is_reported_as_unproven() {
         let evaluation = verdict_of(&kubernetes(mode, &[]), &Evidence::NotImplemented, &owned());
         assert_eq!(
             evaluation,
-            (BoundaryVerdict::Unproven, reason::BACKEND_NOT_IMPLEMENTED)
+            (BoundaryVerdict::Unproven, Reason::BackendNotImplemented)
         );
     }
 }
@@ -387,39 +389,39 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
         &'static str,
         fn(&mut BoundaryEvidence),
         BoundaryVerdict,
-        &'static str,
+        Reason,
     );
     let rows: &[Row] = &[
-        ("nothing wrong", |_| {}, Proven, reason::ALL_PROBES_PASSED),
+        ("nothing wrong", |_| {}, Proven, Reason::AllProbesPassed),
         (
             "stale accepted",
-            |s| add(s, Reason::StaleWriteAccepted),
+            |s| add(s, FindingReason::StaleWriteAccepted),
             Violated,
-            reason::PROBE_FAILED,
+            Reason::ProbeFailed,
         ),
         (
             "guard altered",
-            |s| add(s, Reason::GuardAltered),
+            |s| add(s, FindingReason::GuardAltered),
             Violated,
-            reason::GUARD_ALTERED,
+            Reason::GuardAltered,
         ),
         (
             "writer bypass",
-            |s| add(s, Reason::WriterBypass),
+            |s| add(s, FindingReason::WriterBypass),
             Violated,
-            reason::BYPASS_FOUND,
+            Reason::BypassFound,
         ),
         (
             "owner refused",
-            |s| add(s, Reason::OwnerRefused),
+            |s| add(s, FindingReason::OwnerRefused),
             Unproven,
-            reason::PROBE_FAILED,
+            Reason::ProbeFailed,
         ),
         (
             "inconclusive, but a fresh proof exists",
             |s| s.findings.push(Finding::failed_check("x", None)),
             Proven,
-            reason::ALL_PROBES_PASSED,
+            Reason::AllProbesPassed,
         ),
         (
             "inconclusive without a proof",
@@ -428,73 +430,78 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
                 s.proof = None;
             },
             Unproven,
-            reason::INCONCLUSIVE,
+            Reason::Inconclusive,
         ),
         (
             "no proof",
             |s| s.proof = None,
             Unproven,
-            reason::PROOF_PENDING,
+            Reason::ProofPending,
         ),
         (
             "void",
             |s| s.proof.as_mut().unwrap().void = Some("x".into()),
             Unproven,
-            reason::PROOF_VOID,
+            Reason::ProofVoid,
         ),
         (
             "expired",
             |s| s.proof.as_mut().unwrap().at = Timestamp::from_second(NOW - 901).unwrap(),
             Unproven,
-            reason::PROOF_EXPIRED,
+            Reason::ProofExpired,
         ),
         (
             "just fresh",
             |s| s.proof.as_mut().unwrap().at = Timestamp::from_second(NOW - 900).unwrap(),
             Proven,
-            reason::ALL_PROBES_PASSED,
+            Reason::AllProbesPassed,
         ),
         (
             "not durable",
-            |s| add(s, Reason::NotDurable),
+            |s| add(s, FindingReason::NotDurable),
             Unproven,
-            reason::FENCE_NOT_DURABLE,
+            Reason::FenceNotDurable,
         ),
         (
             "bypass",
-            |s| add(s, Reason::Bypass),
+            |s| add(s, FindingReason::Bypass),
             Unproven,
-            reason::BYPASS_FOUND,
+            Reason::BypassFound,
         ),
         (
             "limit",
-            |s| add(s, Reason::Limit(LimitName::CreateNotFenced)),
+            |s| add(s, FindingReason::Limit(LimitName::CreateNotFenced)),
             Unproven,
-            reason::LIMIT_NOT_ACCEPTED,
+            Reason::LimitNotAccepted,
         ),
         (
             "an informational limit",
-            |s| add(s, Reason::Limit(LimitName::WholeObjectWritersRefused)),
+            |s| {
+                add(
+                    s,
+                    FindingReason::Limit(LimitName::WholeObjectWritersRefused),
+                )
+            },
             Proven,
-            reason::ALL_PROBES_PASSED,
+            Reason::AllProbesPassed,
         ),
         (
             "an accepted limit",
-            |s| add(s, Reason::Limit(LimitName::ScaleNotFenced)),
+            |s| add(s, FindingReason::Limit(LimitName::ScaleNotFenced)),
             RiskAccepted,
-            reason::RISK_ACCEPTED,
+            Reason::RiskAccepted,
         ),
         (
             "fence behind",
             |s| s.fence = None,
             Unproven,
-            reason::NOT_ACTIVATED,
+            Reason::NotActivated,
         ),
         (
             "fence of another holder",
             |s| s.fence = Some((Epoch::FIRST, "b".into())),
             Unproven,
-            reason::NOT_ACTIVATED,
+            Reason::NotActivated,
         ),
     ];
     let spec = kubernetes("Enforce", &["ScaleNotFenced"]);
@@ -513,7 +520,7 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
             &Evidence::Seen(Box::new(passing_findings())),
             &owned()
         ),
-        (Unproven, reason::OBSERVING)
+        (Unproven, Reason::Observing)
     );
     assert_eq!(
         verdict_of(
@@ -521,11 +528,11 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
             &Evidence::Seen(Box::new(passing_findings())),
             &LockState::NotFound
         ),
-        (Unproven, reason::LOCK_NOT_FOUND)
+        (Unproven, Reason::LockNotFound)
     );
     assert_eq!(
         verdict_of(&spec, &Evidence::Unseen, &owned()),
-        (Unproven, reason::PROOF_PENDING)
+        (Unproven, Reason::ProofPending)
     );
 }
 
@@ -558,22 +565,22 @@ fn enforce_is_recommended_only_once_the_guard_is_installed() {
     });
     assert_eq!(
         (reason, advises, message.as_str()),
-        (reason::INCONCLUSIVE, false, "there is no table public.bils")
+        (Reason::Inconclusive, false, "there is no table public.bils")
     );
     let (reason, advises, _) = findings(BoundaryEvidence::default());
-    assert_eq!((reason, advises), (reason::PROOF_PENDING, false));
+    assert_eq!((reason, advises), (Reason::ProofPending, false));
     let (reason, advises, _) = evaluation(Evidence::Unseen);
     assert_eq!(
         (reason, advises),
-        (reason::OBSERVING, false),
+        (Reason::Observing, false),
         "a manifest's database is not examined"
     );
     let (reason, advises, _) = findings(passing_findings());
-    assert_eq!((reason, advises), (reason::OBSERVING, true));
+    assert_eq!((reason, advises), (Reason::Observing, true));
     // A restarted operator reads from the status whether the guard is installed.
     for (installed, expected) in [
-        ("True", reason::OBSERVING),
-        ("Unknown", reason::PROOF_PENDING),
+        ("True", Reason::Observing),
+        ("Unknown", Reason::ProofPending),
     ] {
         let condition = json!({"type": "GuardInstalled", "status": installed, "reason": "Installed", "message": "m",
                 "lastTransitionTime": "2027-01-15T08:00:00Z"});
@@ -610,7 +617,7 @@ fn schema_error_or_shared_target_makes_the_boundary_invalid() {
         ),
         (
             BoundaryVerdict::Invalid,
-            reason::FIELD_INVALID,
+            Reason::FieldInvalid,
             "spec.type: is odd"
         )
     );
@@ -621,7 +628,7 @@ fn schema_error_or_shared_target_makes_the_boundary_invalid() {
     });
     assert_eq!(
         (evaluation.verdict, evaluation.reason),
-        (BoundaryVerdict::Invalid, reason::TARGET_SHARED)
+        (BoundaryVerdict::Invalid, Reason::TargetShared)
     );
 }
 
@@ -653,20 +660,20 @@ fn limits_of_shared_tables_and_keys_have_their_own_verdicts() {
         (
             &[TicketOrderNotChecked][..],
             &[][..],
-            reason::ALL_PROBES_PASSED,
+            Reason::AllProbesPassed,
         ),
-        (&[UnclaimedWritesPass], &[], reason::LIMIT_NOT_ACCEPTED),
+        (&[UnclaimedWritesPass], &[], Reason::LimitNotAccepted),
         (
             &[UnclaimedWritesPass, TicketOrderNotChecked],
             &["UnclaimedWritesPass"],
-            reason::RISK_ACCEPTED,
+            Reason::RiskAccepted,
         ),
         (
             &[UnclaimedWritesPass, NoClaimSeen],
             &[],
-            reason::NO_CLAIM_SEEN,
+            Reason::NoClaimSeen,
         ),
-        (&[NoClaimSeen], &["NoClaimSeen"], reason::NO_CLAIM_SEEN),
+        (&[NoClaimSeen], &["NoClaimSeen"], Reason::NoClaimSeen),
     ] {
         assert_eq!(
             with_limits(limits, covers).reason,

@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, RiskAcceptance,
-        conditions::{self, ConditionDraft, Truth, boundary as on_boundary, find, reason},
+        BoundaryVerdict, Reason, RiskAcceptance,
+        conditions::{self, ConditionDraft, Truth, boundary as on_boundary, find},
     },
     util::text::shorten,
 };
@@ -13,7 +13,7 @@ use super::{facts::BoundaryFacts, orphans};
 use crate::{
     acceptance, boundary, evidence,
     evidence::{Evidence, LockState},
-    finding::{Findings, Reason},
+    finding::{FindingReason, Findings},
     lock::is_pending,
 };
 
@@ -31,7 +31,7 @@ pub fn boundary(
     let mut findings = vec![ConditionDraft::new(
         on_boundary::READY,
         true,
-        reason::EVALUATED,
+        Reason::Evaluated,
         "this generation was evaluated: see the Proven condition for the verdict",
     )];
 
@@ -103,28 +103,28 @@ fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) ->
         "{accepted_by} accepts the risk until {}",
         accepted.expires.0
     );
-    ConditionDraft::new(kind, true, reason::RISK_ACCEPTED, message)
+    ConditionDraft::new(kind, true, Reason::RiskAccepted, message)
 }
 
 /// The reason and the message for a risk acceptance that has expired, or soon will.
 pub(crate) fn expiry_warning(
     accepted: &RiskAcceptance,
     term: acceptance::ExpiryState,
-) -> Option<(&'static str, String)> {
+) -> Option<(Reason, String)> {
     let accepted_by = shorten(&accepted.accepted_by, MAX_ACCEPTED_BY);
     let expires = accepted.expires.0;
 
     match term {
         acceptance::ExpiryState::Lasts => None,
         acceptance::ExpiryState::EndsSoon => Some((
-            reason::RISK_ACCEPTANCE_EXPIRES_SOON,
+            Reason::RiskAcceptanceExpiresSoon,
             format!(
                 "the risk acceptance by {accepted_by} expires on {expires}: renew spec.riskAcceptance, or \
                  use a receiver that can refuse writes"
             ),
         )),
         acceptance::ExpiryState::Ended => Some((
-            reason::RISK_ACCEPTANCE_EXPIRED,
+            Reason::RiskAcceptanceExpired,
             format!(
                 "the risk acceptance by {accepted_by} expired on {expires}: renew spec.riskAcceptance"
             ),
@@ -192,7 +192,7 @@ fn conditions_before_first_proof(
         drafts.push(ConditionDraft::new(
             on_boundary::GUARD_INSTALLED,
             Truth::Unknown,
-            reason::INCONCLUSIVE,
+            Reason::Inconclusive,
             cause,
         ));
     }
@@ -205,7 +205,7 @@ pub(crate) fn first_proof_failure(evidence: &Evidence) -> Option<&str> {
     let (reason, cause) = evidence.seen()?.findings.unproven_cause()?;
     let keeps_guard_state = matches!(
         reason,
-        reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED
+        Reason::SideEffectNotAccepted | Reason::RecoveryRequired
     );
 
     (!keeps_guard_state).then_some(cause)
@@ -217,23 +217,23 @@ fn guard_installed(facts: &BoundaryFacts<'_>, findings: &Findings) -> ConditionD
 
     let withheld = findings
         .unproven_cause()
-        .filter(|(cause, _)| *cause == reason::SIDE_EFFECT_NOT_ACCEPTED);
+        .filter(|(cause, _)| *cause == Reason::SideEffectNotAccepted);
     if let Some((reason, cause)) = withheld {
         return ConditionDraft::new(kind, false, reason, cause);
     }
 
-    if let Some(text) = findings.summary(&Reason::GuardAltered) {
-        return ConditionDraft::new(kind, false, reason::GUARD_ALTERED, text);
+    if let Some(text) = findings.summary(&FindingReason::GuardAltered) {
+        return ConditionDraft::new(kind, false, Reason::GuardAltered, text);
     }
-    if let Some(text) = findings.summary(&Reason::TargetShared) {
-        return ConditionDraft::new(kind, false, reason::TARGET_SHARED, text);
+    if let Some(text) = findings.summary(&FindingReason::TargetShared) {
+        return ConditionDraft::new(kind, false, Reason::TargetShared, text);
     }
 
     inconclusive(kind, findings).unwrap_or_else(|| {
         ConditionDraft::new(
             kind,
             true,
-            reason::INSTALLED,
+            Reason::Installed,
             installed_message(facts, findings),
         )
     })
@@ -252,7 +252,7 @@ fn installed_message(facts: &BoundaryFacts<'_>, findings: &Findings) -> String {
     let orphans = orphans::note(findings, facts.type_);
     for note in orphans
         .iter()
-        .chain(findings.all(&Reason::Note).map(|note| &note.message))
+        .chain(findings.all(&FindingReason::Note).map(|note| &note.message))
     {
         installed = format!("{installed}; {note}");
     }
@@ -265,15 +265,15 @@ fn bypass_free(findings: &Findings) -> ConditionDraft {
     let kind = on_boundary::BYPASS_FREE;
 
     let bypass = findings
-        .summary(&Reason::WriterBypass)
-        .or_else(|| findings.summary(&Reason::Bypass));
+        .summary(&FindingReason::WriterBypass)
+        .or_else(|| findings.summary(&FindingReason::Bypass));
     if let Some(text) = bypass {
-        return ConditionDraft::new(kind, false, reason::BYPASS_FOUND, text);
+        return ConditionDraft::new(kind, false, Reason::BypassFound, text);
     }
 
     let message = "no bypass of the guard was found, other than accepted ones";
     inconclusive(kind, findings)
-        .unwrap_or_else(|| ConditionDraft::new(kind, true, reason::NO_WAY_AROUND, message))
+        .unwrap_or_else(|| ConditionDraft::new(kind, true, Reason::NoWayAround, message))
 }
 
 /// The `FenceDurable` condition.
@@ -283,8 +283,8 @@ fn fence_durable(facts: &BoundaryFacts<'_>, findings: &Findings) -> ConditionDra
     if let Some(unknown) = inconclusive(kind, findings) {
         return unknown;
     }
-    if let Some(text) = findings.summary(&Reason::NotDurable) {
-        return ConditionDraft::new(kind, false, reason::FENCE_NOT_DURABLE, text);
+    if let Some(text) = findings.summary(&FindingReason::NotDurable) {
+        return ConditionDraft::new(kind, false, Reason::FenceNotDurable, text);
     }
 
     let durable = if facts.is_conditional {
@@ -292,7 +292,7 @@ fn fence_durable(facts: &BoundaryFacts<'_>, findings: &Findings) -> ConditionDra
     } else {
         "an activation counts only once it is on disk"
     };
-    ConditionDraft::new(kind, true, reason::DURABLE, durable)
+    ConditionDraft::new(kind, true, Reason::Durable, durable)
 }
 
 /// The condition `kind` with the status `Unknown`, if the last attempt at a proof ended early.
@@ -301,32 +301,32 @@ fn inconclusive(kind: &'static str, findings: &Findings) -> Option<ConditionDraf
     Some(ConditionDraft::new(
         kind,
         Truth::Unknown,
-        reason::INCONCLUSIVE,
+        Reason::Inconclusive,
         cause,
     ))
 }
 
 /// The `Activated` condition for a lock outside Kubernetes: whether an owner has taken the fence.
-fn taken_by_owner(observed: &evidence::BoundaryEvidence) -> (Truth, &'static str, String) {
+fn taken_by_owner(observed: &evidence::BoundaryEvidence) -> (Truth, Reason, String) {
     match &observed.fence {
         _ if observed.refuses_takes() => (
             Truth::Unknown,
-            reason::TAKES_REFUSED,
+            Reason::TakesRefused,
             "several owners in a row were refused since the fence was last taken. If the lock service was \
              restored or reset, run fencedlock recover"
                 .to_owned(),
         ),
         None => {
-            (Truth::False, reason::NOT_TAKEN, "no owner has taken the fence yet (fencedlock.take)".to_owned())
+            (Truth::False, Reason::NotTaken, "no owner has taken the fence yet (fencedlock.take)".to_owned())
         }
         Some((epoch, holder)) if holder.is_empty() => (
             Truth::False,
-            reason::NOT_TAKEN,
+            Reason::NotTaken,
             format!("the fence is at epoch {epoch} and admits no writer until the next owner takes it"),
         ),
         Some((epoch, holder)) => (
             Truth::True,
-            reason::TAKEN_BY_OWNER,
+            Reason::TakenByOwner,
             format!("the fence is at epoch {epoch}, taken by {:?}", shorten(holder, 80)),
         ),
     }
@@ -339,7 +339,7 @@ fn issues_epochs(observed: &evidence::BoundaryEvidence) -> ConditionDraft {
         return ConditionDraft::new(
             on_boundary::ACTIVATED,
             Truth::Unknown,
-            reason::TAKES_REFUSED,
+            Reason::TakesRefused,
             message,
         );
     }
@@ -348,7 +348,7 @@ fn issues_epochs(observed: &evidence::BoundaryEvidence) -> ConditionDraft {
     ConditionDraft::new(
         on_boundary::ACTIVATED,
         true,
-        reason::DATABASE_EPOCHS,
+        Reason::DatabaseEpochs,
         message,
     )
 }
@@ -366,14 +366,14 @@ fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryEvidence) -
         }
         LockState::Found { .. } if facts.is_conditional => condition(
             Truth::True,
-            reason::NOT_REQUIRED,
+            Reason::NotRequired,
             "a conditional update has nothing to activate: the new owner's first write raises the fence"
                 .to_owned(),
         ),
         lock_state @ LockState::Found { .. } if lock_state.is_missed_by(observed.fence.as_ref()) => {
             condition(
                 Truth::False,
-                reason::NOT_ACTIVATED,
+                Reason::NotActivated,
                 boundary::fence_mismatch_message(lock_state, observed.fence.as_ref()),
             )
         }
@@ -383,11 +383,11 @@ fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryEvidence) -
             } else {
                 "of the lock's owner"
             };
-            condition(Truth::True, reason::ACTIVE, format!("the fence is at epoch {epoch} {suffix}"))
+            condition(Truth::True, Reason::Active, format!("the fence is at epoch {epoch} {suffix}"))
         }
         LockState::Found { active: None, .. } | LockState::NotFound => condition(
             Truth::Unknown,
-            reason::NO_ACTIVE_GRANT,
+            Reason::NoActiveGrant,
             "nothing to activate: the lock has no active grant".to_owned(),
         ),
     }

@@ -1,7 +1,7 @@
 //! The `EpochActive` condition: whether the current owner may work and, if not, why it waits.
 
 use fencedlock_core::{
-    api::conditions::{Truth, reason},
+    api::{Reason, conditions::Truth},
     epoch::{
         grant::GrantOutcome,
         mint::{MintError, ReservationError},
@@ -29,14 +29,14 @@ pub(super) enum Delay {
 /// The `EpochActive` condition, with the kind of delay and the write boundary that causes it.
 pub(super) struct EpochActive {
     pub(super) status: Truth,
-    pub(super) reason: &'static str,
+    pub(super) reason: Reason,
     pub(super) message: String,
     pub(super) delay: Option<Delay>,
     pub(super) boundary: Option<String>,
 }
 
 impl EpochActive {
-    const fn inactive(reason: &'static str, message: String) -> Self {
+    const fn inactive(reason: Reason, message: String) -> Self {
         Self {
             status: Truth::False,
             reason,
@@ -75,7 +75,7 @@ impl EpochActive {
 pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
     let holder = shorten(grant.holder.as_str(), 80);
     let held_back = facts.activations.iter().find_map(|(name, a)| match a {
-        ActivationState::HeldBack(reason, cause) if *reason != reason::DRAINING => {
+        ActivationState::HeldBack(reason, cause) if *reason != Reason::Draining => {
             Some((name, *reason, cause))
         }
         _ => None,
@@ -89,7 +89,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         let message = format!("epoch {} is granted to {holder:?}{caveat}", grant.epoch);
         return EpochActive {
             status: Truth::True,
-            ..EpochActive::inactive(reason::ACTIVE, message)
+            ..EpochActive::inactive(Reason::Active, message)
         };
     }
 
@@ -122,8 +122,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
              operator will retry{remedy}",
             grant.epoch
         );
-        return EpochActive::inactive(reason::ACTIVATION_FAILED, message)
-            .delayed(delay, Some(name));
+        return EpochActive::inactive(Reason::ActivationFailed, message).delayed(delay, Some(name));
     }
 
     if let Some((name, progress)) = draining(facts) {
@@ -131,7 +130,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
             "epoch {} for {holder:?} is draining at write boundary {name:?}: {progress}",
             grant.epoch
         );
-        return EpochActive::inactive(reason::DRAINING, message).delayed(Delay::Drain, Some(name));
+        return EpochActive::inactive(Reason::Draining, message).delayed(Delay::Drain, Some(name));
     }
 
     let message = format!(
@@ -139,7 +138,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         grant.epoch,
         names_waiting(facts)
     );
-    EpochActive::inactive(reason::ACTIVATION_PENDING, message)
+    EpochActive::inactive(Reason::ActivationPending, message)
         .delayed(Delay::Normal, waiting(facts).next())
 }
 
@@ -147,7 +146,7 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
 /// over normal delays.
 fn failed_activation<'a>(facts: &OwnerFacts<'a>) -> Option<(&'a str, String, Delay)> {
     let failed = facts.activations.iter().filter_map(|(name, a)| match a {
-        ActivationState::Done | ActivationState::Waiting | ActivationState::HeldBack(reason::DRAINING, _) => {
+        ActivationState::Done | ActivationState::Waiting | ActivationState::HeldBack(Reason::Draining, _) => {
             None
         }
         ActivationState::Failed(cause)
@@ -174,7 +173,7 @@ fn draining<'a>(facts: &OwnerFacts<'a>) -> Option<(&'a str, &'a str)> {
         .activations
         .iter()
         .find_map(|(name, state)| match state {
-            ActivationState::HeldBack(reason::DRAINING, progress) => {
+            ActivationState::HeldBack(Reason::Draining, progress) => {
                 Some((name.as_str(), progress.as_str()))
             }
             _ => None,
@@ -207,7 +206,7 @@ pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> Epo
         shorten(&revoked.reason, MAX_CAUSE)
     );
     let epoch = revoked.epoch;
-    let inactive = |message| EpochActive::inactive(reason::REVOKED, message);
+    let inactive = |message| EpochActive::inactive(Reason::Revoked, message);
 
     if let Some((name, cause, delay)) = failed_activation(facts) {
         let message = format!(
@@ -251,15 +250,15 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
     };
 
     match standing {
-        GrantOutcome::Granted => inactive(reason::RELEASED, "there is no grant".into()),
+        GrantOutcome::Granted => inactive(Reason::Released, "there is no grant".into()),
         // A fallback: `revoked` normally reports this case, with details.
-        GrantOutcome::Revoked => inactive(reason::REVOKED, "the owner's term was revoked".into()),
+        GrantOutcome::Revoked => inactive(Reason::Revoked, "the owner's term was revoked".into()),
         GrantOutcome::Released => inactive(
-            reason::RELEASED,
+            Reason::Released,
             format!("Lease {coordinator:?} has no owner"),
         ),
         GrantOutcome::LeaseMissing => inactive(
-            reason::LEASE_MISSING,
+            Reason::LeaseMissing,
             format!(
                 "there is no Lease {coordinator:?} in this namespace. A client creates it when it first \
                  acquires the lock. If a client is running, check its Lease name and its permission to \
@@ -267,24 +266,24 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
             ),
         ),
         GrantOutcome::Forbidden(permission) => unknown(
-            reason::FORBIDDEN,
+            Reason::Forbidden,
             format!(
                 "the operator may not {permission}, so the epoch is unchanged: grant it that permission"
             ),
         ),
         GrantOutcome::LeaseUnreadable(cause) => unknown(
-            reason::LEASE_UNREADABLE,
+            Reason::LeaseUnreadable,
             format!(
                 "the operator could not read Lease {coordinator:?}, so the epoch is unchanged: {}",
                 shorten(cause, MAX_CAUSE)
             ),
         ),
         GrantOutcome::NoCoordinator => inactive(
-            reason::NO_COORDINATOR,
+            Reason::NoCoordinator,
             format!("{coordinator} is outside Kubernetes, so the operator issues no epochs for it"),
         ),
         GrantOutcome::LeaseShared(older) => inactive(
-            reason::LEASE_SHARED,
+            Reason::LeaseShared,
             format!(
                 "FencedLock {older:?} uses Lease {coordinator:?} too and is older (by creation, then by \
                  name), so only that one gets epochs: give each lock a Lease of its own"
@@ -294,7 +293,7 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
             let message = format!(
                 "Lease {coordinator:?}: {error}: configure the client with a shorter, printable identity"
             );
-            inactive(reason::HOLDER_UNUSABLE, message).delayed(Delay::Failure, None)
+            inactive(Reason::HolderUnusable, message).delayed(Delay::Failure, None)
         }
         GrantOutcome::FenceUnreadable { boundary, why } => fence_unreadable(facts, boundary, why),
         GrantOutcome::ReservationUnreadable(error) => reservation_failed(error),
@@ -321,15 +320,15 @@ fn fence_unreadable(facts: &OwnerFacts<'_>, boundary: &str, cause: &str) -> Epoc
     } else {
         Delay::Failure
     };
-    EpochActive::inactive(reason::FENCE_UNREADABLE, message).delayed(delay, Some(boundary))
+    EpochActive::inactive(Reason::FenceUnreadable, message).delayed(delay, Some(boundary))
 }
 
 /// The condition if the epochs are exhausted, or the next one would be implausibly high.
 fn not_minted(error: &MintError) -> EpochActive {
     let reason = match error {
-        MintError::Exhausted => reason::EPOCH_EXHAUSTED,
+        MintError::Exhausted => Reason::EpochExhausted,
         MintError::FenceImplausible { .. } | MintError::JumpTooLarge { .. } => {
-            reason::FENCE_IMPLAUSIBLE
+            Reason::FenceImplausible
         }
     };
 
@@ -340,21 +339,21 @@ fn not_minted(error: &MintError) -> EpochActive {
 fn reservation_failed(error: &ReservationError) -> EpochActive {
     let (reason, message) = match error {
         ReservationError::Malformed(_) => (
-            reason::RESERVATION_UNREADABLE,
+            Reason::ReservationUnreadable,
             format!(
                 "the operator issues no epoch: {error}: set it to a number above every epoch that was \
                  used, followed by a space and `restored`"
             ),
         ),
         ReservationError::Forbidden(_) => (
-            reason::FORBIDDEN,
+            Reason::Forbidden,
             format!(
                 "the operator issues no epoch, because it cannot reserve one in ConfigMap \
                  fencedlock-epochs: {error}: grant it that permission"
             ),
         ),
         ReservationError::Refused(cause) => (
-            reason::RESERVATION_UNREADABLE,
+            Reason::ReservationUnreadable,
             format!(
                 "the operator issues no epoch, because it cannot reserve one in ConfigMap \
                  fencedlock-epochs: {}: allow the change, or make room by removing names that no lock will \
@@ -363,7 +362,7 @@ fn reservation_failed(error: &ReservationError) -> EpochActive {
             ),
         ),
         ReservationError::Unavailable(cause) => (
-            reason::RESERVATION_UNREADABLE,
+            Reason::ReservationUnreadable,
             format!(
                 "the operator issues no epoch, because it cannot reserve one in ConfigMap \
                  fencedlock-epochs: {}. It will retry",

@@ -1,5 +1,6 @@
 //! Inputs for computing the conditions of locks and boundaries.
 
+use fencedlock_core::api::Reason;
 use fencedlock_core::{
     api::{BoundaryType, LockClass, RiskAcceptance, Rollout, conditions::ConditionDraft},
     epoch::{
@@ -34,7 +35,7 @@ pub enum ActivationState {
     Blocked(String),
     /// The owner must not be admitted yet. Contains the reason, and a message with the cause and the remedy.
     /// The reason `Draining` needs no remedy.
-    HeldBack(&'static str, String),
+    HeldBack(Reason, String),
 }
 
 /// Inputs for the status of the current owner and its epoch.
@@ -80,7 +81,7 @@ pub struct LockFacts<'a> {
     /// Whether the owner is a single run of a single process.
     pub owner: &'a OwnerUnique,
     /// The reason and message for `EpochMonotonic=False`, if epochs went backwards.
-    pub went_back: Option<(&'static str, &'a str)>,
+    pub went_back: Option<(Reason, &'a str)>,
     /// The message for `EpochMonotonic=Unknown`, if successive owners are refused when they take the fence.
     pub takes_refused: Option<&'a str>,
     /// A message for `Ready` about a part of the spec that was not applied.

@@ -3,9 +3,9 @@
 
 use fencedlock_core::{
     api::{
-        Lapse, WriteBoundary,
+        Lapse, Reason, WriteBoundary,
         conditions::{
-            ConditionDraft, Truth, boundary as on_boundary, find, lock as on_lock, reason,
+            ConditionDraft, Truth, boundary as on_boundary, find, lock as on_lock,
             truncate_to_seconds,
         },
     },
@@ -36,7 +36,7 @@ pub fn of_boundary(
         Some(Err(error)) => Some(ConditionDraft::new(
             on_boundary::REACHABLE,
             false,
-            reason::STORE_UNREACHABLE,
+            Reason::StoreUnreachable,
             outage_message(error),
         )),
         None => known_reachability(boundary, evidence),
@@ -47,7 +47,7 @@ pub fn of_boundary(
         Some(Err(cause)) => Some(ConditionDraft::new(
             on_boundary::CAN_TERMINATE_OWNER,
             false,
-            reason::TERMINATION_UNAVAILABLE,
+            Reason::TerminationUnavailable,
             cause,
         )),
         None => recorded(boundary, on_boundary::CAN_TERMINATE_OWNER),
@@ -77,7 +77,7 @@ pub fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<Conditio
     let reachable = first_fault(stores).or_else(|| {
         let message = "the store of every write boundary answers the operator";
         all_answer
-            .then(|| ConditionDraft::new(on_lock::REACHABLE, true, reason::STORE_ANSWERS, message))
+            .then(|| ConditionDraft::new(on_lock::REACHABLE, true, Reason::StoreAnswers, message))
     });
 
     let can_terminate = boundaries
@@ -122,7 +122,7 @@ fn store_answers() -> ConditionDraft {
     ConditionDraft::new(
         on_boundary::REACHABLE,
         true,
-        reason::STORE_ANSWERS,
+        Reason::StoreAnswers,
         "the store answers the operator",
     )
 }
@@ -132,7 +132,7 @@ fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<ConditionDr
     Some(ConditionDraft::new(
         type_,
         Truth::of(&condition.status),
-        reason::known(&condition.reason)?,
+        Reason::named(&condition.reason)?,
         &condition.message,
     ))
 }
@@ -173,14 +173,14 @@ pub fn lease_renewed(
         ConditionDraft::new(
             on_lock::LEASE_RENEWED,
             false,
-            reason::RENEWALS_STOPPED,
+            Reason::RenewalsStopped,
             stopped,
         )
     } else {
         ConditionDraft::new(
             on_lock::LEASE_RENEWED,
             true,
-            reason::RENEWING,
+            Reason::Renewing,
             "the owner renews its Lease",
         )
     })

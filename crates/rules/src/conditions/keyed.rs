@@ -3,8 +3,8 @@
 
 use fencedlock_core::{
     api::{
-        FencedLockStatus, KeyFences,
-        conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
+        FencedLockStatus, KeyFences, Reason,
+        conditions::{ConditionDraft, Truth, find, lock as on_lock},
     },
     epoch::{Epoch, EpochFloor},
     util::text::{shorten, truncate_to_seconds},
@@ -58,17 +58,17 @@ pub fn keyed_ownership(
         floor_not_applied(facts.floor, boundary.name, before, now)
     } else if let Some(message) = &refused {
         Ownership {
-            stuck: Some((reason::TAKES_REFUSED, message.clone())),
-            ..without_owner(Truth::False, reason::TAKES_REFUSED, message)
+            stuck: Some((Reason::TakesRefused, message.clone())),
+            ..without_owner(Truth::False, Reason::TakesRefused, message)
         }
     } else if let Some(boundary) = boundaries().find(|b| b.keys.is_none()) {
         let message = format!(
             "write boundary {:?} is not known to issue epochs yet: see its status",
             boundary.name
         );
-        without_owner(Truth::Unknown, reason::PENDING, &message)
+        without_owner(Truth::Unknown, Reason::Pending, &message)
     } else {
-        without_owner(Truth::True, reason::DATABASE_EPOCHS, &active_message(facts))
+        without_owner(Truth::True, Reason::DatabaseEpochs, &active_message(facts))
     };
 
     ExternalOwnership {
@@ -77,12 +77,12 @@ pub fn keyed_ownership(
             .map(|b| b.highest)
             .fold(before.epoch, Option::max),
         behind: behind.map(|b| b.name.to_owned()),
-        went_back: rollback(facts, before).map(|message| (reason::STATE_ROLLED_BACK, message)),
+        went_back: rollback(facts, before).map(|message| (Reason::StateRolledBack, message)),
         refused,
     }
 }
 
-fn without_owner(status: Truth, reason: &'static str, message: &str) -> Ownership {
+fn without_owner(status: Truth, reason: Reason, message: &str) -> Ownership {
     let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, status, reason, message);
     Ownership {
         active,
@@ -127,14 +127,9 @@ fn floor_not_applied(
     let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
 
     Ownership {
-        stuck: (due <= now).then(|| {
-            (
-                reason::FLOOR_NOT_APPLIED,
-                format!("since {since}: {message}"),
-            )
-        }),
+        stuck: (due <= now).then(|| (Reason::FloorNotApplied, format!("since {since}: {message}"))),
         until: (due > now).then_some(due),
-        ..without_owner(Truth::False, reason::FLOOR_NOT_APPLIED, &message)
+        ..without_owner(Truth::False, Reason::FloorNotApplied, &message)
     }
 }
 
@@ -144,7 +139,7 @@ fn rollback(facts: &KeyedFacts<'_>, before: &FencedLockStatus) -> Option<String>
     before.epoch.filter(|epoch| epoch.get() > facts.floor)?;
 
     let reported = find(&before.conditions, on_lock::EPOCH_MONOTONIC)
-        .filter(|condition| condition.reason == reason::STATE_ROLLED_BACK)
+        .filter(|condition| condition.reason == Reason::StateRolledBack)
         .map(|condition| condition.message.clone());
 
     reported.or_else(|| {

@@ -3,8 +3,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, LockClass, Rollout, Verdict, conditions,
-        conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
+        BoundaryVerdict, LockClass, Reason, Rollout, Verdict,
+        conditions::{self, ConditionDraft, Truth, find, lock as on_lock},
     },
     util::text,
 };
@@ -68,7 +68,7 @@ fn without_repetition(condition: ConditionDraft, verdict: &lock::LockEvaluation)
         && (condition.message == verdict.message
             || matches!(
                 condition.reason,
-                reason::NO_BOUNDARY_REGISTERED | reason::BOUNDARY_MISSING
+                Reason::NoBoundaryRegistered | Reason::BoundaryMissing
             ));
 
     if is_repeated {
@@ -88,13 +88,13 @@ fn ready(facts: &LockFacts<'_>, stalled: Option<&ConditionDraft>) -> ConditionDr
             "rollout: Block waits until the lock is compliant: {}",
             facts.judgement.message
         );
-        return ConditionDraft::new(on_lock::READY, false, reason::PROVING, message);
+        return ConditionDraft::new(on_lock::READY, false, Reason::Proving, message);
     }
 
     let message = facts
         .not_carried_out
         .unwrap_or("this generation was evaluated: see the Compliant condition for the verdict");
-    ConditionDraft::new(on_lock::READY, true, reason::EVALUATED, message)
+    ConditionDraft::new(on_lock::READY, true, Reason::Evaluated, message)
 }
 
 /// The `Stalled` condition, set only with `rollout: Block`. It is `False` when a bad verdict appears and
@@ -141,7 +141,7 @@ fn stalled(
         Some(ConditionDraft::new(
             on_lock::STALLED,
             false,
-            reason::WAITING,
+            Reason::Waiting,
             message,
         )),
         Some(due),
@@ -156,7 +156,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
     if facts.class == LockClass::EfficiencyOnly {
         return condition(
             true,
-            reason::NOT_REQUIRED,
+            Reason::NotRequired,
             "an EfficiencyOnly lock needs no write boundary".into(),
         );
     }
@@ -165,14 +165,14 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
     if listed == 0 {
         return condition(
             false,
-            reason::NO_BOUNDARY_REGISTERED,
+            Reason::NoBoundaryRegistered,
             "spec.writeBoundaries is empty: list a WriteBoundary for each place where the lock's writes land"
                 .into(),
         );
     }
 
     if let Some(message) = lock::missing_boundary_message(facts.boundaries) {
-        return condition(false, reason::BOUNDARY_MISSING, message);
+        return condition(false, Reason::BoundaryMissing, message);
     }
 
     if let Some(cause) = facts.boundaries_unread {
@@ -188,7 +188,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
     match facts.boundaries.iter().find(|r| !r.listed) {
         Some(extra) => condition(
             true,
-            reason::BOUNDARY_NOT_LISTED,
+            Reason::BoundaryNotListed,
             format!(
                 "WriteBoundary {:?} refers to this lock, and spec.writeBoundaries does not list it: list \
                  it, so that its deletion is detected",
@@ -197,7 +197,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
         ),
         None => condition(
             true,
-            reason::REGISTERED,
+            Reason::Registered,
             format!("{listed} listed; each one exists and refers to this lock"),
         ),
     }
@@ -219,14 +219,14 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
     if facts.class == LockClass::EfficiencyOnly {
         return condition(
             Truth::True,
-            reason::NOT_REQUIRED,
+            Reason::NotRequired,
             "an EfficiencyOnly lock needs no write boundary",
         );
     }
     if required.is_empty() {
         return condition(
             Truth::False,
-            reason::NO_BOUNDARY_REGISTERED,
+            Reason::NoBoundaryRegistered,
             "no write boundary is registered",
         );
     }
@@ -235,18 +235,18 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
     let all_present = evaluations().count() == required.len()
         && !matches!(
             facts.judgement.reason,
-            reason::NOT_ACTIVATED | reason::NOT_ENROLLED | reason::ACCOUNT_SHARED
+            Reason::NotActivated | Reason::NotEnrolled | Reason::AccountShared
         );
     if all_present && evaluations().all(|j| j.verdict == BoundaryVerdict::Proven) {
         return condition(
             Truth::True,
-            reason::ALL_BOUNDARIES_PROVEN,
+            Reason::AllBoundariesProven,
             "every write boundary refused a former owner in its last complete proof",
         );
     }
 
     let is_undecided = |j: &boundary::BoundaryEvaluation| {
-        lock::is_pending(j.reason) || j.reason == reason::INCONCLUSIVE
+        lock::is_pending(j.reason) || j.reason == Reason::Inconclusive
     };
     let only_undecided = all_present
         && evaluations().all(|j| j.verdict == BoundaryVerdict::Proven || is_undecided(j));
@@ -267,13 +267,13 @@ fn epoch_monotonic(facts: &LockFacts<'_>) -> ConditionDraft {
         (None, Some(message)) => ConditionDraft::new(
             on_lock::EPOCH_MONOTONIC,
             Truth::Unknown,
-            reason::TAKES_REFUSED,
+            Reason::TakesRefused,
             message,
         ),
         (None, None) => ConditionDraft::new(
             on_lock::EPOCH_MONOTONIC,
             true,
-            reason::NEVER_WENT_BACK,
+            Reason::NeverWentBack,
             "no higher epoch than status.epoch is known",
         ),
     }
@@ -287,11 +287,11 @@ pub fn malformed_lock(
     now: Timestamp,
 ) -> Vec<Condition> {
     let condition =
-        |type_, status: Truth| ConditionDraft::new(type_, status, reason::MALFORMED, SEE_COMPLIANT);
+        |type_, status: Truth| ConditionDraft::new(type_, status, Reason::Malformed, SEE_COMPLIANT);
     let findings = vec![
         // Tools that wait for `Ready` print its message.
-        ConditionDraft::new(on_lock::READY, false, reason::MALFORMED, message),
-        ConditionDraft::new(on_lock::COMPLIANT, false, reason::MALFORMED, message),
+        ConditionDraft::new(on_lock::READY, false, Reason::Malformed, message),
+        ConditionDraft::new(on_lock::COMPLIANT, false, Reason::Malformed, message),
         condition(on_lock::BOUNDARY_REGISTERED, Truth::Unknown),
         condition(on_lock::BOUNDARY_ENFORCED, Truth::Unknown),
         condition(on_lock::FENCED, Truth::False),
@@ -336,7 +336,7 @@ mod tests {
         };
         lock::LockEvaluation {
             verdict,
-            reason: reason::OBSERVING,
+            reason: Reason::Observing,
             message: "m".into(),
             compliant,
             summary: (0, 0),
@@ -348,13 +348,13 @@ mod tests {
     fn owner() -> OwnerUnique {
         OwnerUnique {
             status: Truth::Unknown,
-            reason: reason::NOBODY,
+            reason: Reason::Nobody,
             message: "nobody".into(),
         }
     }
 
     fn fencing() -> Fencing {
-        Fencing::no(reason::OBSERVING, "m")
+        Fencing::no(Reason::Observing, "m")
     }
 
     fn owned_by(standing: &GrantOutcome) -> OwnerFacts<'_> {
@@ -379,7 +379,7 @@ mod tests {
         generation: i64,
     ) -> LockFacts<'a> {
         static RELEASED: LazyLock<ConditionDraft> = LazyLock::new(|| {
-            ConditionDraft::new(on_lock::EPOCH_ACTIVE, false, reason::RELEASED, "nobody")
+            ConditionDraft::new(on_lock::EPOCH_ACTIVE, false, Reason::Released, "nobody")
         });
         LockFacts {
             judgement: evaluation,
@@ -429,7 +429,7 @@ mod tests {
 
     #[test]
     fn only_one_condition_explains_that_no_boundary_is_registered() {
-        const REASON: &str = reason::NO_BOUNDARY_REGISTERED;
+        const REASON: Reason = Reason::NoBoundaryRegistered;
         let evaluation = lock::LockEvaluation {
             reason: REASON,
             ..evaluation(Verdict::Unenforced)
@@ -455,7 +455,7 @@ mod tests {
             };
             assert_eq!(
                 [&*condition.status, &*condition.reason, &*condition.message],
-                ["False", REASON, message],
+                ["False", REASON.as_str(), message],
                 "{type_}"
             );
         }
@@ -548,28 +548,28 @@ mod tests {
             holder: String::new(),
         };
         let standings = [
-            (GrantOutcome::Released, "False", reason::RELEASED),
-            (GrantOutcome::LeaseMissing, "False", reason::LEASE_MISSING),
+            (GrantOutcome::Released, "False", Reason::Released),
+            (GrantOutcome::LeaseMissing, "False", Reason::LeaseMissing),
             (
                 GrantOutcome::Forbidden("get leases in namespace \"x\"".into()),
                 "Unknown",
-                reason::FORBIDDEN,
+                Reason::Forbidden,
             ),
             (
                 GrantOutcome::LeaseUnreadable("x".repeat(100_000)),
                 "Unknown",
-                reason::LEASE_UNREADABLE,
+                Reason::LeaseUnreadable,
             ),
-            (GrantOutcome::NoCoordinator, "False", reason::NO_COORDINATOR),
+            (GrantOutcome::NoCoordinator, "False", Reason::NoCoordinator),
             (
                 GrantOutcome::LeaseShared("older".into()),
                 "False",
-                reason::LEASE_SHARED,
+                Reason::LeaseShared,
             ),
             (
                 GrantOutcome::HolderUnusable(HolderError::TooLong(200_000)),
                 "False",
-                reason::HOLDER_UNUSABLE,
+                Reason::HolderUnusable,
             ),
             (
                 GrantOutcome::FenceUnreadable {
@@ -577,36 +577,36 @@ mod tests {
                     why: "down".into(),
                 },
                 "False",
-                reason::FENCE_UNREADABLE,
+                Reason::FenceUnreadable,
             ),
             (
                 GrantOutcome::ReservationUnreadable(Reservation::parse("junk").unwrap_err()),
                 "False",
-                reason::RESERVATION_UNREADABLE,
+                Reason::ReservationUnreadable,
             ),
             (
                 GrantOutcome::ReservationUnreadable(ReservationError::Forbidden(
                     "get configmaps".into(),
                 )),
                 "False",
-                reason::FORBIDDEN,
+                Reason::Forbidden,
             ),
             (
                 GrantOutcome::ReservationUnreadable(ReservationError::Refused(
                     "it is immutable".into(),
                 )),
                 "False",
-                reason::RESERVATION_UNREADABLE,
+                Reason::ReservationUnreadable,
             ),
             (
                 GrantOutcome::NotMinted(MintError::Exhausted),
                 "False",
-                reason::EPOCH_EXHAUSTED,
+                Reason::EpochExhausted,
             ),
             (
                 GrantOutcome::NotMinted(MintError::JumpTooLarge { next: 9 }),
                 "False",
-                reason::FENCE_IMPLAUSIBLE,
+                Reason::FenceImplausible,
             ),
         ];
         for (standing, expected, reason) in &standings {
@@ -640,9 +640,9 @@ mod tests {
             why: "down".into(),
         };
         for (standing, expected) in [
-            (GrantOutcome::Revoked, reason::REVOKED),
-            (GrantOutcome::Released, reason::REVOKED),
-            (unreadable, reason::FENCE_UNREADABLE),
+            (GrantOutcome::Revoked, Reason::Revoked),
+            (GrantOutcome::Released, Reason::Revoked),
+            (unreadable, Reason::FenceUnreadable),
         ] {
             let facts = OwnerFacts {
                 revoked: Some(&revoked),

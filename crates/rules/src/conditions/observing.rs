@@ -2,8 +2,8 @@
 //! operator's evidence for whether mode Enforce is safe.
 
 use fencedlock_core::api::{
-    WriteBoundary, conditions,
-    conditions::{ConditionDraft, boundary as on_boundary, reason},
+    Reason, WriteBoundary,
+    conditions::{self, ConditionDraft, boundary as on_boundary},
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
@@ -65,7 +65,7 @@ pub fn of_boundary(
         ConditionDraft::new(
             on_boundary::WARNINGS_ACTIVE,
             true,
-            reason::OBSERVING,
+            Reason::Observing,
             message,
         )
     });
@@ -84,7 +84,7 @@ fn writers_listed(logins: LoginComparison) -> ConditionDraft {
         LoginComparison::Unlisted(names) => ConditionDraft::new(
             on_boundary::WRITERS_LISTED,
             false,
-            reason::WRITER_NOT_LISTED,
+            Reason::WriterNotListed,
             unlisted_message(&names),
         ),
         LoginComparison::Listed {
@@ -109,7 +109,7 @@ fn writers_listed(logins: LoginComparison) -> ConditionDraft {
             ConditionDraft::new(
                 on_boundary::WRITERS_LISTED,
                 true,
-                reason::WRITERS_LISTED,
+                Reason::WritersListed,
                 message,
             )
         }

@@ -2,7 +2,7 @@
 
 use fencedlock_core::{api::BoundaryType, util::text::and_more};
 
-use crate::finding::{Finding, FindingSubject, Findings, Reason};
+use crate::finding::{Finding, FindingReason, FindingSubject, Findings};
 
 /// The maximum number of orphans in one status. The others appear as these are removed.
 const MAX_LISTED: usize = 6;
@@ -10,7 +10,7 @@ const MAX_LISTED: usize = 6;
 /// The orphans that the status names, each with the `namespace/name` of its boundary.
 pub fn listed(findings: &Findings) -> impl Iterator<Item = (&str, &Finding)> {
     findings
-        .all(&Reason::OrphanedGuard)
+        .all(&FindingReason::OrphanedGuard)
         .take(MAX_LISTED)
         .filter_map(|orphan| match &orphan.subject {
             FindingSubject::OtherGuard(boundary) => Some((boundary.as_str(), orphan)),
@@ -23,7 +23,7 @@ pub fn note(findings: &Findings, type_: BoundaryType) -> Option<String> {
     let names: Vec<_> = listed(findings)
         .map(|(boundary, _)| format!("{boundary:?}"))
         .collect();
-    let more = and_more(findings.all(&Reason::OrphanedGuard).count() - names.len());
+    let more = and_more(findings.all(&FindingReason::OrphanedGuard).count() - names.len());
     let names = names.join(", ");
 
     let texts = type_.kind().orphaned;

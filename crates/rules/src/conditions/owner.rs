@@ -3,17 +3,14 @@
 
 use fencedlock_core::{
     api::{
-        FencedLockStatus, OwnerGrant, OwnerStatus,
-        conditions::{ConditionDraft, find, lock as on_lock, reason},
+        FencedLockStatus, OwnerGrant, OwnerStatus, Reason,
+        conditions::{ConditionDraft, find, lock as on_lock},
     },
     epoch::{
         grant::GrantOutcome,
         recorded::{GrantState, RevocationStatus},
     },
-    util::{
-        text,
-        text::{printable, shorten},
-    },
+    util::text::{self, printable, shorten},
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
@@ -38,7 +35,7 @@ pub struct Ownership {
     pub status: Option<OwnerStatus>,
     /// The verdict's reason and message, if the lock is stuck. The message gives the start time, location,
     /// cause and remedy.
-    pub stuck: Option<(&'static str, String)>,
+    pub stuck: Option<(Reason, String)>,
     /// The time at which a normal delay starts to count as stuck.
     pub until: Option<Timestamp>,
 }
@@ -86,9 +83,9 @@ pub fn ownership(
     Ownership {
         active,
         stuck: is_stuck.then(|| {
-            let is_misconfigured = matches!(reason, reason::NOT_ENROLLED | reason::ACCOUNT_SHARED);
+            let is_misconfigured = matches!(reason, Reason::NotEnrolled | Reason::AccountShared);
             let reason = if boundary.is_some() && !is_misconfigured {
-                reason::NOT_ACTIVATED
+                Reason::NotActivated
             } else {
                 reason
             };
@@ -216,11 +213,11 @@ fn retain_failure(
         return condition;
     };
 
-    let was_stuck = before.reason.as_deref() == Some(reason::NOT_ACTIVATED);
-    let reason = match (condition.reason, old.reason.as_str()) {
-        (reason::ACTIVATION_PENDING, reason::ACTIVATION_FAILED) => reason::ACTIVATION_FAILED,
-        (reason::FENCE_UNREADABLE, reason::FENCE_UNREADABLE) => reason::FENCE_UNREADABLE,
-        (reason::REVOKED, reason::REVOKED) if was_stuck => reason::REVOKED,
+    let was_stuck = before.reason() == Some(Reason::NotActivated);
+    let reason = match (condition.reason, Reason::named(&old.reason)) {
+        (Reason::ActivationPending, Some(Reason::ActivationFailed)) => Reason::ActivationFailed,
+        (Reason::FenceUnreadable, Some(Reason::FenceUnreadable)) => Reason::FenceUnreadable,
+        (Reason::Revoked, Some(Reason::Revoked)) if was_stuck => Reason::Revoked,
         _ => return condition,
     };
     if old.status != condition.status.as_str() || old.observed_generation != generation {

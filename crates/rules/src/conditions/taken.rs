@@ -3,11 +3,11 @@
 
 use fencedlock_core::{
     api::{
-        FencedLockStatus, OwnerGrant, OwnerStatus,
-        conditions::{ConditionDraft, Truth, lock as on_lock, reason},
+        FencedLockStatus, OwnerGrant, OwnerStatus, Reason,
+        conditions::{ConditionDraft, Truth, lock as on_lock},
     },
     epoch::{Epoch, EpochFloor},
-    util::{text, text::shorten},
+    util::text::{self, shorten},
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
@@ -41,7 +41,7 @@ pub struct ExternalOwnership {
     /// A boundary that is not at the newest epoch.
     pub behind: Option<String>,
     /// The reason and message for `EpochMonotonic=False`, if epochs went backwards.
-    pub went_back: Option<(&'static str, String)>,
+    pub went_back: Option<(Reason, String)>,
     /// The message for `EpochMonotonic=Unknown`, if successive owners are refused when they take the fence.
     pub refused: Option<String>,
 }
@@ -73,11 +73,11 @@ pub fn external_ownership(
         (Some((epoch, holder)), None) if !holder.is_empty() => {
             let message = format!("epoch {epoch} was taken by {:?}", shorten(holder, 80));
             let status = owner_status(OwnerGrant::Active, since(Some(holder)), holder, None);
-            ownership(Truth::True, reason::TAKEN_BY_OWNER, message, Some(status))
+            ownership(Truth::True, Reason::TakenByOwner, message, Some(status))
         }
         _ => ownership(
             Truth::False,
-            reason::NOT_TAKEN,
+            Reason::NotTaken,
             not_taken_message(facts, epoch),
             None,
         ),
@@ -91,7 +91,7 @@ pub fn external_ownership(
         owned.active = ConditionDraft::new(
             on_lock::EPOCH_ACTIVE,
             Truth::False,
-            reason::TAKES_REFUSED,
+            Reason::TakesRefused,
             message,
         );
         // The fence names a former owner. The worker that is being refused is unknown.
@@ -101,7 +101,7 @@ pub fn external_ownership(
             "",
             facts.refusing,
         ));
-        owned.stuck = Some((reason::TAKES_REFUSED, message.clone()));
+        owned.stuck = Some((Reason::TakesRefused, message.clone()));
     }
 
     ExternalOwnership {
@@ -145,7 +145,7 @@ fn takes_refused_message(facts: &ExternalOwnerFacts<'_>, name: &str) -> String {
 
 fn ownership(
     is_active: Truth,
-    reason: &'static str,
+    reason: Reason,
     message: String,
     status: Option<OwnerStatus>,
 ) -> Ownership {
@@ -177,16 +177,11 @@ fn taken_in_part(
     let status = owner_status(grant, since, holder, Some(name));
 
     Ownership {
-        stuck: is_stuck.then(|| {
-            (
-                reason::TAKEN_IN_PART,
-                format!("since {since}: {description}"),
-            )
-        }),
+        stuck: is_stuck.then(|| (Reason::TakenInPart, format!("since {since}: {description}"))),
         until: (!is_stuck).then_some(due),
         ..ownership(
             Truth::Unknown,
-            reason::TAKEN_IN_PART,
+            Reason::TakenInPart,
             description,
             Some(status),
         )
@@ -253,13 +248,13 @@ fn lagging_fence_message(
 }
 
 /// The reason and message for `EpochMonotonic=False`, if the highest fence is below the recorded epoch.
-fn rollback(highest: Option<Epoch>, recorded: Option<Epoch>) -> Option<(&'static str, String)> {
+fn rollback(highest: Option<Epoch>, recorded: Option<Epoch>) -> Option<(Reason, String)> {
     highest.zip(recorded).filter(|(epoch, before)| epoch < before).map(|(epoch, before)| {
         let message = format!(
             "epoch {before} was valid before, and the highest fence is at {epoch}: a database was \
              restored, and may admit a former owner. Stop the writers, and run fencedlock recover"
         );
-        (reason::STATE_ROLLED_BACK, message)
+        (Reason::StateRolledBack, message)
     })
 }
 
@@ -314,19 +309,19 @@ mod tests {
         };
         assert_eq!(
             evaluate(&[fence("db", 0, "")]),
-            (Truth::False, reason::NOT_TAKEN, None)
+            (Truth::False, Reason::NotTaken, None)
         );
         assert_eq!(
             evaluate(&[fence("db", 7, "a")]),
-            (Truth::True, reason::TAKEN_BY_OWNER, Some("a".into()))
+            (Truth::True, Reason::TakenByOwner, Some("a".into()))
         );
         assert_eq!(
             evaluate(&[fence("db", 7, "a"), fence("other", 7, "a")]),
-            (Truth::True, reason::TAKEN_BY_OWNER, Some("a".into()))
+            (Truth::True, Reason::TakenByOwner, Some("a".into()))
         );
         assert_eq!(
             evaluate(&[fence("db", 7, "")]),
-            (Truth::False, reason::NOT_TAKEN, None)
+            (Truth::False, Reason::NotTaken, None)
         );
         for other in [
             fence("other", 6, "b"),
@@ -335,7 +330,7 @@ mod tests {
         ] {
             assert_eq!(
                 evaluate(&[fence("db", 7, "a"), other]).1,
-                reason::TAKEN_IN_PART
+                Reason::TakenInPart
             );
         }
     }
@@ -357,7 +352,7 @@ mod tests {
         let late = external_ownership(&facts(&fences), &after(&first), at(130));
         assert_eq!(
             late.owned.stuck.as_ref().map(|(reason, _)| *reason),
-            Some(reason::TAKEN_IN_PART)
+            Some(Reason::TakenInPart)
         );
         assert_eq!(
             late.owned.status.map(|owner| owner.grant),
@@ -404,7 +399,7 @@ mod tests {
         let first = evaluate(7, at(0));
         assert_eq!(
             (first.owned.active.reason, first.behind.as_deref()),
-            (reason::TAKEN_IN_PART, Some("db"))
+            (Reason::TakenInPart, Some("db"))
         );
         assert!(
             first.owned.active.message.contains("admits no writer"),
@@ -413,7 +408,7 @@ mod tests {
         );
         assert_eq!(
             evaluate(9, at(0)).owned.active.reason,
-            reason::TAKEN_BY_OWNER,
+            Reason::TakenByOwner,
             "the next one"
         );
     }
@@ -431,7 +426,7 @@ mod tests {
                 restored.went_back.as_ref().map(|(reason, _)| *reason),
                 restored.epoch
             ),
-            (Some(reason::STATE_ROLLED_BACK), first.epoch)
+            (Some(Reason::StateRolledBack), first.epoch)
         );
         assert_eq!(
             external_ownership(&facts(&[fence("db", 3, "z")]), &after(&restored), at(9)),

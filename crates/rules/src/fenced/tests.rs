@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::{
     evidence::{BoundaryEvidence, LockState, ProofSummary},
-    finding::{Finding, Reason},
+    finding::{Finding, FindingReason},
     lock::OwnerUnique,
 };
 
@@ -105,7 +105,7 @@ fn fencing_with(
         stuck: None,
         owner: &OwnerUnique {
             status: Truth::True,
-            reason: reason::ONE_PROCESS,
+            reason: Reason::OneProcess,
             message: String::new(),
         },
         went_back: None,
@@ -130,22 +130,22 @@ fn a_declared_receiver_is_no_proof_and_hides_no_gap() {
     let unproven = changed(|_, seen| seen.proof = None);
 
     for (boundaries, expected) in [
-        (vec![declared()], (Fenced::No, reason::RECEIVER_NOT_TESTED)),
+        (vec![declared()], (Fenced::No, Reason::ReceiverNotTested)),
         (
             vec![declared(), mail_server()],
-            (Fenced::No, reason::CANNOT_ENFORCE),
+            (Fenced::No, Reason::CannotEnforce),
         ),
         (
             vec![declared(), unproven],
-            (Fenced::No, reason::PROOF_PENDING),
+            (Fenced::No, Reason::ProofPending),
         ),
         (
             vec![declared(), proven],
-            (Fenced::Partly, reason::RECEIVER_NOT_TESTED),
+            (Fenced::Partly, Reason::ReceiverNotTested),
         ),
         (
             vec![declared(), with_gap],
-            (Fenced::Partly, reason::PARTLY_FENCED),
+            (Fenced::Partly, Reason::PartlyFenced),
         ),
     ] {
         let found = fencing(&boundaries);
@@ -155,11 +155,11 @@ fn a_declared_receiver_is_no_proof_and_hides_no_gap() {
     let unordered = fencing_with(&[declared()], |facts| {
         facts.external_token = Some(TokenKind::None);
     });
-    assert_eq!(unordered.reason, reason::TOKEN_NOT_ORDERED);
+    assert_eq!(unordered.reason, Reason::TokenNotOrdered);
     let invalid = fencing_with(&[declared()], |facts| {
         facts.lease_shared_with = Some("older");
     });
-    assert_eq!(invalid.reason, reason::LEASE_SHARED);
+    assert_eq!(invalid.reason, Reason::LeaseShared);
 }
 
 #[test]
@@ -211,30 +211,35 @@ fn checked_transactions_fence_partly_although_the_store_reports_no_limit() {
 #[test]
 fn boundary_without_a_current_proof_fences_nothing() {
     for (boundary, expected) in [
-        (mail_server(), reason::CANNOT_ENFORCE),
-        (
-            changed(|_, found| found.proof = None),
-            reason::PROOF_PENDING,
-        ),
+        (mail_server(), Reason::CannotEnforce),
+        (changed(|_, found| found.proof = None), Reason::ProofPending),
         (
             changed(|_, found| found.proof.as_mut().unwrap().at = Timestamp::UNIX_EPOCH),
-            reason::PROOF_EXPIRED,
+            Reason::ProofExpired,
         ),
         (
             changed(|_, found| found.proof.as_mut().unwrap().void = Some("v".into())),
-            reason::PROOF_VOID,
+            Reason::ProofVoid,
         ),
         (
-            changed(|_, found| found.findings.push(Finding::new(Reason::WriterBypass, "b"))),
-            reason::BYPASS_FOUND,
+            changed(|_, found| {
+                found
+                    .findings
+                    .push(Finding::new(FindingReason::WriterBypass, "b"))
+            }),
+            Reason::BypassFound,
         ),
         (
-            changed(|_, found| found.findings.push(Finding::new(Reason::NotDurable, "d"))),
-            reason::FENCE_NOT_DURABLE,
+            changed(|_, found| {
+                found
+                    .findings
+                    .push(Finding::new(FindingReason::NotDurable, "d"))
+            }),
+            Reason::FenceNotDurable,
         ),
         (
             changed(|spec, found| (spec.mode, found.stands) = (None, true)),
-            reason::OBSERVING,
+            Reason::Observing,
         ),
     ] {
         let alone = fencing(std::slice::from_ref(&boundary));
@@ -259,11 +264,11 @@ fn fault_of_the_lock_defeats_a_proven_boundary() {
             Fenced::No,
         ),
         (
-            |lock| lock.stuck = Some((reason::NOT_ACTIVATED, "m")),
+            |lock| lock.stuck = Some((Reason::NotActivated, "m")),
             Fenced::No,
         ),
         (
-            |lock| lock.went_back = Some((reason::STATE_ROLLED_BACK, "m")),
+            |lock| lock.went_back = Some((Reason::StateRolledBack, "m")),
             Fenced::No,
         ),
     ];

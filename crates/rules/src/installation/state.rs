@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{
-    api::{WriteBoundaryStatus, conditions::reason},
+    api::{Reason, WriteBoundaryStatus},
     util::text::and_more,
 };
 use k8s_openapi::jiff::Timestamp;
@@ -39,7 +39,7 @@ impl Installation {
         let Some(GuardState::NotInForce(message)) = self.guards.get(guard) else {
             return false;
         };
-        Withdrawal::undated(reason::GUARD_NOT_IN_FORCE, message).boundary(status);
+        Withdrawal::undated(Reason::GuardNotInForce, message).boundary(status);
         true
     }
 

@@ -4,12 +4,12 @@ use proptest::prelude::*;
 fn owner(status: Truth) -> OwnerUnique {
     OwnerUnique {
         status,
-        reason: reason::NOT_A_POD,
+        reason: Reason::NotAPod,
         message: "the holder".into(),
     }
 }
 
-fn boundary(verdict: BoundaryVerdict, why: &'static str) -> RequiredBoundary {
+fn boundary(verdict: BoundaryVerdict, why: Reason) -> RequiredBoundary {
     let proven = matches!(
         verdict,
         BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted
@@ -36,7 +36,7 @@ fn boundary(verdict: BoundaryVerdict, why: &'static str) -> RequiredBoundary {
 }
 
 fn proven() -> RequiredBoundary {
-    boundary(BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED)
+    boundary(BoundaryVerdict::Proven, Reason::AllProbesPassed)
 }
 
 fn change(
@@ -57,9 +57,9 @@ struct Scenario {
     shared: Option<&'static str>,
     boundaries: Vec<RequiredBoundary>,
     behind: Vec<&'static str>,
-    stuck: Option<(&'static str, &'static str)>,
+    stuck: Option<(Reason, &'static str)>,
     owner: OwnerUnique,
-    went_back: Option<(&'static str, &'static str)>,
+    went_back: Option<(Reason, &'static str)>,
 }
 
 /// A critical lock whose only boundary is proven: each row below changes one thing.
@@ -98,14 +98,9 @@ fn evaluation(scenario: &Scenario) -> LockEvaluation {
 fn each_rule_yields_its_lock_verdict_and_reason() {
     use BoundaryVerdict as B;
     use Verdict::{Enforced, Invalid, NotRequired, RiskAccepted, Unenforced, Unproven, Violated};
-    type Case = (&'static str, fn(&mut Scenario), Verdict, &'static str);
+    type Case = (&'static str, fn(&mut Scenario), Verdict, Reason);
     let rows: &[Case] = &[
-        (
-            "all proven",
-            |_| {},
-            Enforced,
-            reason::ALL_BOUNDARIES_PROVEN,
-        ),
+        ("all proven", |_| {}, Enforced, Reason::AllBoundariesProven),
         (
             "a field is wrong",
             |g| {
@@ -115,19 +110,19 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 });
             },
             Invalid,
-            reason::FIELD_INVALID,
+            Reason::FieldInvalid,
         ),
         (
             "external with a guard",
             |g| g.token = Some(TokenKind::Ordered),
             Invalid,
-            reason::COORDINATOR_GETS_NO_GRANTS,
+            Reason::CoordinatorGetsNoGrants,
         ),
         (
             "shared Lease",
             |g| g.shared = Some("older"),
             Invalid,
-            reason::LEASE_SHARED,
+            Reason::LeaseShared,
         ),
         (
             "shared Lease, efficiency-only",
@@ -136,16 +131,16 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 g.class = LockClass::EfficiencyOnly;
             },
             Invalid,
-            reason::LEASE_SHARED,
+            Reason::LeaseShared,
         ),
         (
             "boundary invalid",
             |g| {
                 g.boundaries
-                    .push(boundary(B::Invalid, reason::FIELD_INVALID));
+                    .push(boundary(B::Invalid, Reason::FieldInvalid));
             },
             Invalid,
-            reason::BOUNDARY_INVALID,
+            Reason::BoundaryInvalid,
         ),
         (
             "efficiency-only",
@@ -154,37 +149,37 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 g.boundaries.clear();
             },
             NotRequired,
-            reason::NOT_REQUIRED,
+            Reason::NotRequired,
         ),
         (
             "efficiency-only with a violated boundary",
             |g| {
                 g.class = LockClass::EfficiencyOnly;
-                g.boundaries = vec![boundary(B::Violated, reason::PROBE_FAILED)];
+                g.boundaries = vec![boundary(B::Violated, Reason::ProbeFailed)];
             },
             NotRequired,
-            reason::NOT_REQUIRED,
+            Reason::NotRequired,
         ),
         (
             "violated",
             |g| {
                 g.boundaries
-                    .push(boundary(B::Violated, reason::PROBE_FAILED));
+                    .push(boundary(B::Violated, Reason::ProbeFailed));
             },
             Violated,
-            reason::BOUNDARY_VIOLATED,
+            Reason::BoundaryViolated,
         ),
         (
             "no boundary",
             |g| g.boundaries.clear(),
             Unenforced,
-            reason::NO_BOUNDARY_REGISTERED,
+            Reason::NoBoundaryRegistered,
         ),
         (
             "only one that is not listed",
             |g| g.boundaries[0].listed = false,
             Unenforced,
-            reason::NO_BOUNDARY_REGISTERED,
+            Reason::NoBoundaryRegistered,
         ),
         (
             "missing",
@@ -196,42 +191,42 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 });
             },
             Unenforced,
-            reason::BOUNDARY_MISSING,
+            Reason::BoundaryMissing,
         ),
         (
             "another lock's",
             |g| g.boundaries[0].found = BoundaryLookup::OtherLock("x".into()),
             Unenforced,
-            reason::BOUNDARY_MISSING,
+            Reason::BoundaryMissing,
         ),
         (
             "cannot enforce",
             |g| {
                 g.boundaries
-                    .push(boundary(B::CannotEnforce, reason::CANNOT_ENFORCE));
+                    .push(boundary(B::CannotEnforce, Reason::CannotEnforce));
             },
             Unenforced,
-            reason::CANNOT_ENFORCE,
+            Reason::CannotEnforce,
         ),
         (
             "acceptance expired",
             |g| {
                 g.boundaries
-                    .push(boundary(B::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED));
+                    .push(boundary(B::CannotEnforce, Reason::RiskAcceptanceExpired));
             },
             Unenforced,
-            reason::RISK_ACCEPTANCE_EXPIRED,
+            Reason::RiskAcceptanceExpired,
         ),
         (
             "one expired, one never accepted",
             |g| {
                 g.boundaries = vec![
-                    boundary(B::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED),
-                    boundary(B::CannotEnforce, reason::CANNOT_ENFORCE),
+                    boundary(B::CannotEnforce, Reason::RiskAcceptanceExpired),
+                    boundary(B::CannotEnforce, Reason::CannotEnforce),
                 ];
             },
             Unenforced,
-            reason::CANNOT_ENFORCE,
+            Reason::CannotEnforce,
         ),
         (
             "a random id as token",
@@ -240,7 +235,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 g.boundaries = vec![change(proven(), |p| p.needs_activation = false)];
             },
             Unenforced,
-            reason::TOKEN_NOT_ORDERED,
+            Reason::TokenNotOrdered,
         ),
         (
             "an ordered token outside",
@@ -249,7 +244,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 g.boundaries = vec![change(proven(), |p| p.needs_activation = false)];
             },
             Enforced,
-            reason::ALL_BOUNDARIES_PROVEN,
+            Reason::AllBoundariesProven,
         ),
         (
             "contract too weak",
@@ -259,7 +254,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 })];
             },
             Unenforced,
-            reason::CONTRACT_TOO_WEAK,
+            Reason::ContractTooWeak,
         ),
         (
             "the weaker contract is sufficient",
@@ -270,13 +265,13 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 })];
             },
             Enforced,
-            reason::ALL_BOUNDARIES_PROVEN,
+            Reason::AllBoundariesProven,
         ),
         (
             "boundary malformed",
             |g| g.boundaries[0].found = BoundaryLookup::Malformed("odd".into()),
             Invalid,
-            reason::BOUNDARY_INVALID,
+            Reason::BoundaryInvalid,
         ),
         (
             "boundaries cannot be read",
@@ -285,65 +280,65 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                     BoundaryLookup::Unreadable(UnreadBoundaries::Failed("connection reset".into()))
             },
             Unproven,
-            reason::BOUNDARY_UNREADABLE,
+            Reason::BoundaryUnreadable,
         ),
         (
             "proof pending",
             |g| {
                 g.boundaries
-                    .push(boundary(B::Unproven, reason::PROOF_PENDING));
+                    .push(boundary(B::Unproven, Reason::ProofPending));
             },
             Unproven,
-            reason::PROOF_PENDING,
+            Reason::ProofPending,
         ),
         (
             "one that is not listed counts",
             |g| {
-                let mut b = boundary(B::Unproven, reason::OBSERVING);
+                let mut b = boundary(B::Unproven, Reason::Observing);
                 b.listed = false;
                 g.boundaries.push(b);
             },
             Unproven,
-            reason::OBSERVING,
+            Reason::Observing,
         ),
         (
             "pending hides nothing worse",
             |g| {
                 g.boundaries = vec![
-                    boundary(B::Unproven, reason::PROOF_PENDING),
-                    boundary(B::Unproven, reason::PROOF_EXPIRED),
+                    boundary(B::Unproven, Reason::ProofPending),
+                    boundary(B::Unproven, Reason::ProofExpired),
                 ];
             },
             Unproven,
-            reason::PROOF_EXPIRED,
+            Reason::ProofExpired,
         ),
         (
             "a grant that cannot be activated",
-            |g| g.stuck = Some((reason::NOT_ACTIVATED, "x")),
+            |g| g.stuck = Some((Reason::NotActivated, "x")),
             Unproven,
-            reason::NOT_ACTIVATED,
+            Reason::NotActivated,
         ),
         (
             "a grant that cannot be activated, and a first proof that is pending",
             |g| {
-                g.stuck = Some((reason::NOT_ACTIVATED, "x"));
+                g.stuck = Some((Reason::NotActivated, "x"));
                 g.boundaries
-                    .push(boundary(B::Unproven, reason::PROOF_PENDING));
+                    .push(boundary(B::Unproven, Reason::ProofPending));
             },
             Unproven,
-            reason::NOT_ACTIVATED,
+            Reason::NotActivated,
         ),
         (
             "an activation in progress",
             |g| g.behind = vec!["b"],
             Enforced,
-            reason::ALL_BOUNDARIES_PROVEN,
+            Reason::AllBoundariesProven,
         ),
         (
             "rolled back",
-            |g| g.went_back = Some((reason::STATE_ROLLED_BACK, "x")),
+            |g| g.went_back = Some((Reason::StateRolledBack, "x")),
             Unproven,
-            reason::STATE_ROLLED_BACK,
+            Reason::StateRolledBack,
         ),
         (
             "unidentified process",
@@ -352,34 +347,34 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 g.boundaries = vec![change(proven(), |p| p.by_pod = true)];
             },
             Unproven,
-            reason::NOT_A_POD,
+            Reason::NotAPod,
         ),
         (
             "no holder",
             |g| {
                 g.boundaries = vec![change(proven(), |p| p.by_pod = true)];
                 g.owner = OwnerUnique {
-                    reason: reason::NOBODY,
+                    reason: Reason::Nobody,
                     ..owner(Truth::Unknown)
                 };
             },
             Enforced,
-            reason::ALL_BOUNDARIES_PROVEN,
+            Reason::AllBoundariesProven,
         ),
         (
             "no boundary identifies owners by pod",
             |g| g.owner = owner(Truth::Unknown),
             Enforced,
-            reason::ALL_BOUNDARIES_PROVEN,
+            Reason::AllBoundariesProven,
         ),
         (
             "accepted",
             |g| {
                 g.boundaries
-                    .push(boundary(B::RiskAccepted, reason::RISK_ACCEPTED));
+                    .push(boundary(B::RiskAccepted, Reason::RiskAccepted));
             },
             RiskAccepted,
-            reason::RISK_ACCEPTED,
+            Reason::RiskAccepted,
         ),
     ];
     for (name, change, verdict, reason) in rows {
@@ -394,7 +389,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         );
         let compliant = match verdict {
             NotRequired | RiskAccepted | Enforced => Truth::True,
-            Unproven if *reason == reason::PROOF_PENDING => Truth::Unknown,
+            Unproven if *reason == Reason::ProofPending => Truth::Unknown,
             _ => Truth::False,
         };
         assert_eq!(evaluation.compliant, compliant, "{name}");
@@ -406,7 +401,7 @@ fn message_distinguishes_accepted_from_proven_boundaries() {
     let mut scenario = enforced();
     scenario.boundaries[0].name = "ledger-db".into();
     for name in ["mail", "fax"] {
-        let accepted = boundary(BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED);
+        let accepted = boundary(BoundaryVerdict::RiskAccepted, Reason::RiskAccepted);
         scenario.boundaries.push(RequiredBoundary {
             name: name.into(),
             ..accepted
@@ -482,12 +477,12 @@ proptest! {
             shared: shared.then_some("older"),
             boundaries,
             behind: vec![],
-            stuck: stuck.then_some((reason::NOT_ACTIVATED, "x")),
+            stuck: stuck.then_some((Reason::NotActivated, "x")),
             owner: owner([Truth::True, Truth::False, Truth::Unknown][owner_is]),
-            went_back: back.then_some((reason::STATE_ROLLED_BACK, "x")),
+            went_back: back.then_some((Reason::StateRolledBack, "x")),
         };
         let evaluation = evaluation(&scenario);
-        prop_assert!(!evaluation.message.is_empty() && !evaluation.reason.is_empty());
+        prop_assert!(!evaluation.message.is_empty() );
         let all = |wanted: &[BoundaryVerdict]| scenario.boundaries.iter().all(|r| present(r).is_some_and(|p| wanted.contains(&p.judgement.verdict)));
         if matches!(evaluation.verdict, Verdict::Enforced | Verdict::RiskAccepted) {
             prop_assert!(critical && !wrong && !shared && !back && !stuck);

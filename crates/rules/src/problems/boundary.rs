@@ -2,8 +2,7 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fix, LimitName, Problem, WriteBoundary,
-        conditions::{MAX_MESSAGE, reason},
+        BoundaryVerdict, Fix, LimitName, Problem, Reason, WriteBoundary, conditions::MAX_MESSAGE,
     },
     util::text::shorten,
 };
@@ -18,7 +17,7 @@ use super::{
 use crate::{
     acceptance::{EXPIRY_TO_WRITE, with_required_fields},
     coverage::Gaps,
-    finding::{Finding, Findings, Obstacle, Reason, acceptance_of},
+    finding::{Finding, FindingReason, Findings, Obstacle, acceptance_of},
     placeholders,
     schema::FieldError,
     typos,
@@ -51,7 +50,7 @@ pub fn of_boundary(
     let invalid = checks
         .field_errors
         .iter()
-        .map(|error| Problem::new(reason::FIELD_INVALID, error.to_string()));
+        .map(|error| Problem::new(Reason::FieldInvalid, error.to_string()));
     let mut problems: Vec<_> = invalid.chain(of_spec(boundary, checks)).collect();
 
     problems.extend(unaccepted_problems(boundary, &findings.of_proof));
@@ -60,11 +59,11 @@ pub fn of_boundary(
         .and_then(|cause| of_unfinished_check(boundary, findings, cause, checks));
     let has_store_problem = unfinished
         .as_ref()
-        .is_some_and(|problem| urgency(&problem.reason) == Priority::Store);
+        .is_some_and(|problem| urgency(problem) == Priority::Store);
     let observing = boundary
         .spec
         .observes()
-        .then(|| Problem::new(reason::OBSERVING, OBSERVING));
+        .then(|| Problem::new(Reason::Observing, OBSERVING));
     let further = unfinished
         .into_iter()
         .chain(defects(&findings.of_proof))
@@ -120,7 +119,7 @@ fn obstacle_to_proof(findings: &BoundaryFindings) -> Option<(Obstacle, &str)> {
     let recorded_cause = findings
         .of_verdict
         .as_ref()
-        .filter(|verdict| verdict.reason == reason::INCONCLUSIVE)
+        .filter(|verdict| verdict.reason == Reason::Inconclusive)
         .map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
 
     findings
@@ -134,10 +133,10 @@ fn obstacle_to_proof(findings: &BoundaryFindings) -> Option<(Obstacle, &str)> {
 fn defects(findings: &Findings) -> Vec<Problem> {
     // The verdict names a failed probe, unless it only follows from another finding.
     let defects = [
-        Reason::GuardAltered,
-        Reason::TargetShared,
-        Reason::NotDurable,
-        Reason::CannotTerminate,
+        FindingReason::GuardAltered,
+        FindingReason::TargetShared,
+        FindingReason::NotDurable,
+        FindingReason::CannotTerminate,
     ];
 
     defects
@@ -193,10 +192,10 @@ fn add_limits(
 fn add_verdict(problems: &mut Vec<Problem>, verdict: Problem) {
     let is_explained = problems
         .iter()
-        .any(|problem| urgency(&problem.reason) < Priority::NextStep);
+        .any(|problem| urgency(problem) < Priority::NextStep);
     let is_vague = matches!(
-        verdict.reason.as_str(),
-        reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED | reason::PROOF_PENDING
+        verdict.reason(),
+        Some(Reason::Inconclusive | Reason::LimitNotAccepted | Reason::ProofPending)
     );
 
     if !(is_explained && is_vague) {
@@ -216,7 +215,7 @@ pub fn current(boundary: &WriteBoundary) -> Vec<Problem> {
     if problems.is_empty() {
         problems = of_boundary(boundary, &findings, &Checks::default());
     } else if let Some(verdict) = findings.of_verdict
-        && verdict.reason == reason::GUARD_NOT_IN_FORCE
+        && verdict.reason == Reason::GuardNotInForce
     {
         add_if_new(&mut problems, verdict);
     }
@@ -236,13 +235,13 @@ fn of_spec(boundary: &WriteBoundary, checks: &Checks<'_>) -> Vec<Problem> {
              spec.lockRef.name{}",
             typos::hint(nearest)
         );
-        Problem::new(reason::LOCK_NOT_FOUND, message)
+        Problem::new(Reason::LockNotFound, message)
     });
 
     let placeholders = placeholders::all(&boundary.spec).into_iter();
     mistyped
         .into_iter()
-        .chain(placeholders.map(|error| Problem::new(reason::PLACEHOLDER_FOUND, error.to_string())))
+        .chain(placeholders.map(|error| Problem::new(Reason::PlaceholderFound, error.to_string())))
         .collect()
 }
 
@@ -260,7 +259,7 @@ fn of_unfinished_check(
     (Obstacle { reason, fault }, cause): (Obstacle, &str),
     checks: &Checks<'_>,
 ) -> Option<Problem> {
-    if reason != reason::INCONCLUSIVE {
+    if reason != Reason::Inconclusive {
         return Some(Problem::new(reason, cause));
     }
 
@@ -305,20 +304,20 @@ pub(super) fn complete_fixes(boundary: &WriteBoundary, problems: &mut [Problem])
         let fix = problem
             .fix
             .take()
-            .or_else(|| fix_for(boundary, &problem.reason));
+            .or_else(|| fix_for(boundary, problem.reason()?));
         problem.fix = fix.map(|fix| with_required_fields(fix, &boundary.spec));
     }
 }
 
 /// The fix that follows from a reason and the spec alone.
-fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
+fn fix_for(boundary: &WriteBoundary, reason: Reason) -> Option<Fix> {
     match reason {
-        reason::CANNOT_ENFORCE => acceptance_of(&[LimitName::CannotEnforce]),
-        reason::RISK_ACCEPTANCE_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRES_SOON => {
+        Reason::CannotEnforce => acceptance_of(&[LimitName::CannotEnforce]),
+        Reason::RiskAcceptanceExpired | Reason::RiskAcceptanceExpiresSoon => {
             Fix::spec(&json!({"riskAcceptance": {"expires": EXPIRY_TO_WRITE}}))
                 .map(Fix::accepting_risk)
         }
-        reason::NOT_ENROLLED => {
+        Reason::NotEnrolled => {
             let namespace = boundary.metadata.namespace.as_deref()?;
             let account = format!("{namespace}/{}", boundary.spec.fenced_account()?);
             let lock = format!("{namespace}/{}", boundary.spec.lock_ref.name);

@@ -4,8 +4,8 @@
 //! process takes over from another one come from conditions.
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Coverage, LimitName, Problem, WriteBoundary, WriteBoundaryStatus,
-    conditions::{ConditionDraft, Truth, boundary as on_boundary, find, reason},
+    BoundaryVerdict, Coverage, LimitName, Problem, Reason, WriteBoundary, WriteBoundaryStatus,
+    conditions::{ConditionDraft, Truth, boundary as on_boundary, find},
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
@@ -165,14 +165,14 @@ impl Faults {
     fn updated(self, boundary: &WriteBoundary, results: &BoundaryResults<'_>) -> Self {
         let outage = match &results.health.answers {
             Some(Err(error)) => Some(brief_problem(
-                reason::STORE_UNREACHABLE,
+                Reason::StoreUnreachable,
                 &outage_message(error),
             )),
             Some(Ok(())) => None,
             None => self.outage,
         };
         let termination = match &results.health.can_terminate {
-            Some(Err(cause)) => Some(brief_problem(reason::TERMINATION_UNAVAILABLE, cause)),
+            Some(Err(cause)) => Some(brief_problem(Reason::TerminationUnavailable, cause)),
             Some(Ok(())) => None,
             None => self.termination,
         };
@@ -211,7 +211,7 @@ pub(super) fn accepted_limits(
 fn still_applies(boundary: &WriteBoundary, condition: &Condition) -> bool {
     match condition.type_.as_str() {
         on_boundary::REACHABLE | on_boundary::CAN_TERMINATE_OWNER => {
-            reason::known(&condition.reason).is_some()
+            Reason::named(&condition.reason).is_some()
         }
         _ => condition.observed_generation == boundary.metadata.generation,
     }
@@ -231,7 +231,7 @@ fn unlisted_writers(findings: &ObserveFindings) -> Option<Problem> {
         return None;
     };
     Some(brief_problem(
-        reason::WRITER_NOT_LISTED,
+        Reason::WriterNotListed,
         &unlisted_message(names),
     ))
 }

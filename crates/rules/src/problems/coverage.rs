@@ -1,7 +1,7 @@
 //! The problems that the coverage check finds: uncovered targets, and patterns that match nothing.
 
 use fencedlock_core::{
-    api::{Fix, LimitName, Problem, REASON_TO_WRITE, SqlTables, WriteBoundary, conditions::reason},
+    api::{Fix, LimitName, Problem, REASON_TO_WRITE, Reason, SqlTables, WriteBoundary},
     util::text::examples,
 };
 use serde_json::json;
@@ -84,7 +84,7 @@ fn meant_table(boundary: &WriteBoundary, problem: &Problem) -> Option<String> {
     let fix = problem
         .fix
         .as_ref()
-        .filter(|_| problem.reason == reason::TABLE_MISSING)?;
+        .filter(|_| problem.reason == Reason::TableMissing)?;
     let declared = boundary.spec.guarded_entries();
     let corrected = spec_changes::applied_to(&boundary.spec, "spec", &[fix]).guarded_entries();
     corrected
@@ -232,7 +232,7 @@ fn unmatched_entry(boundary: &WriteBoundary, gaps: &Gaps, index: usize) -> Optio
     let fix = meant
         .and_then(|target| Fix::correction(&[(path, pattern, target)]))
         .map(Fix::accepting_risk);
-    Some(Problem::new(reason::NOTHING_MATCHED, message).with_fix(fix))
+    Some(Problem::new(Reason::NothingMatched, message).with_fix(fix))
 }
 
 /// The only uncovered table that has an entry's text as its name.

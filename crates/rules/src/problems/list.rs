@@ -1,10 +1,7 @@
 //! The order and the size of a list of problems.
 
 use fencedlock_core::{
-    api::{
-        Problem,
-        conditions::{self, reason},
-    },
+    api::{Problem, Reason, conditions},
     util::text::{plural, printable, shorten},
 };
 
@@ -27,45 +24,49 @@ pub(super) enum Priority {
     Warning,
 }
 
-pub(super) fn urgency(reason: &str) -> Priority {
+pub(super) fn urgency(problem: &Problem) -> Priority {
+    // Otherwise it is the name of a limit.
+    let Some(reason) = problem.reason() else {
+        return Priority::Gap;
+    };
+
     match reason {
-        reason::BOUNDARY_VIOLATED
-        | reason::PROBE_FAILED
-        | reason::GUARD_ALTERED
-        | reason::GUARD_NOT_IN_FORCE
-        | reason::OPERATOR_STOPPED
-        | reason::OPERATOR_UNINSTALLED
-        | reason::RECOVERY_REQUIRED
-        | reason::STATE_ROLLED_BACK => Priority::Danger,
-        reason::TOKEN_NOT_ORDERED | reason::COORDINATOR_GETS_NO_GRANTS => Priority::Unfenceable,
-        reason::SECRET_FORBIDDEN
-        | reason::SECRET_MISSING
-        | reason::SECRET_KEY_MISSING
-        | reason::CONNECTION_INVALID
-        | reason::TLS_FAILED
-        | reason::LOGIN_FAILED
-        | reason::PRIVILEGE_MISSING
-        | reason::ROLE_MISSING
-        | reason::TABLE_MISSING
-        | reason::STORE_UNREACHABLE
-        | reason::INCONCLUSIVE => Priority::Store,
-        reason::BYPASS_FOUND
-        | reason::PLACEHOLDER_FOUND
-        | reason::FENCE_NOT_DURABLE
-        | reason::NO_CLAIM_SEEN
-        | reason::CANNOT_ENFORCE
-        | reason::WRITER_NOT_LISTED => Priority::Gap,
-        reason::OBSERVING | reason::PROOF_PENDING | reason::DRAINING => Priority::NextStep,
-        reason::RENEWALS_STOPPED
-        | reason::TERMINATION_UNAVAILABLE
-        | reason::RISK_ACCEPTANCE_EXPIRES_SOON
-        | reason::NOTHING_MATCHED
-        | reason::OUTCOMES_UNKNOWN
-        | reason::SENT_MORE_THAN_ONCE
-        | reason::LEDGER_NOT_FENCED
-        | reason::MORE_PROBLEMS => Priority::Warning,
-        // The name of a limit.
-        _ if reason::known(reason).is_none() => Priority::Gap,
+        Reason::BoundaryViolated
+        | Reason::ProbeFailed
+        | Reason::GuardAltered
+        | Reason::GuardNotInForce
+        | Reason::OperatorStopped
+        | Reason::OperatorUninstalled
+        | Reason::RecoveryRequired
+        | Reason::StateRolledBack => Priority::Danger,
+        Reason::TokenNotOrdered | Reason::CoordinatorGetsNoGrants => Priority::Unfenceable,
+        Reason::SecretForbidden
+        | Reason::SecretMissing
+        | Reason::SecretKeyMissing
+        | Reason::ConnectionInvalid
+        | Reason::TlsFailed
+        | Reason::LoginFailed
+        | Reason::PrivilegeMissing
+        | Reason::RoleMissing
+        | Reason::TableMissing
+        | Reason::StoreUnreachable
+        | Reason::Inconclusive => Priority::Store,
+        Reason::BypassFound
+        | Reason::PlaceholderFound
+        | Reason::FenceNotDurable
+        | Reason::NoClaimSeen
+        | Reason::CannotEnforce
+        | Reason::WriterNotListed => Priority::Gap,
+        Reason::Observing | Reason::ProofPending | Reason::Draining => Priority::NextStep,
+        Reason::RenewalsStopped
+        | Reason::TerminationUnavailable
+        | Reason::RiskAcceptanceExpiresSoon
+        | Reason::NothingMatched
+        | Reason::OutcomesUnknown
+        | Reason::SentMoreThanOnce
+        | Reason::LedgerNotFenced
+        | Reason::MoreProblems => Priority::Warning,
+
         _ => Priority::Fault,
     }
 }
@@ -74,12 +75,12 @@ pub(super) fn urgency(reason: &str) -> Priority {
 pub(super) fn sort(problems: &mut [Problem], is_violated: impl Fn(&Problem) -> bool) {
     let has_bypass = problems
         .iter()
-        .any(|problem| problem.reason == reason::BYPASS_FOUND);
-    problems.sort_by_key(|problem| match problem.reason.as_str() {
-        reason::BYPASS_FOUND if is_violated(problem) => (Priority::Danger, false),
+        .any(|problem| problem.reason == Reason::BypassFound);
+    problems.sort_by_key(|problem| match problem.reason() {
+        Some(Reason::BypassFound) if is_violated(problem) => (Priority::Danger, false),
         // A lock-out follows a bypass. Without one it precedes the gaps, which a good verdict can have too.
-        reason::WRITES_WITHOUT_CLAIM if has_bypass => (Priority::Gap, true),
-        reason => (urgency(reason), false),
+        Some(Reason::WritesWithoutClaim) if has_bypass => (Priority::Gap, true),
+        _ => (urgency(problem), false),
     });
 }
 
@@ -105,7 +106,7 @@ const MAX_MESSAGE: usize = 1024;
 
 /// A problem that a condition states too. Its message is shortened in the same way, so that a reader who has only the
 /// status gets the same problem.
-pub(super) fn brief_problem(reason: &str, message: &str) -> Problem {
+pub(super) fn brief_problem(reason: impl Into<String>, message: &str) -> Problem {
     Problem::new(
         reason,
         shorten(&printable(message), conditions::MAX_MESSAGE),
@@ -131,7 +132,7 @@ pub fn bounded(mut problems: Vec<Problem>, bounds: Bounds) -> Vec<Problem> {
             "this list has no room for {}: fix the others first",
             plural(omitted, "problem")
         );
-        problems.extend((omitted > 0).then(|| Problem::new(reason::MORE_PROBLEMS, message)));
+        problems.extend((omitted > 0).then(|| Problem::new(Reason::MoreProblems, message)));
     }
 
     problems
@@ -144,8 +145,8 @@ mod tests {
     #[test]
     fn a_lockout_follows_a_bypass_and_precedes_other_gaps() {
         for [first, second] in [
-            [reason::BYPASS_FOUND, reason::WRITES_WITHOUT_CLAIM],
-            [reason::WRITES_WITHOUT_CLAIM, reason::WRITER_NOT_LISTED],
+            [Reason::BypassFound, Reason::WritesWithoutClaim],
+            [Reason::WritesWithoutClaim, Reason::WriterNotListed],
         ] {
             let mut problems = [Problem::new(second, "m"), Problem::new(first, "m")];
             sort(&mut problems, |_| false);

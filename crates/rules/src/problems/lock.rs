@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, FencedLock, FencedLockStatus, Fix, Identity, OwnerGrant, Problem, Verdict,
-        conditions::reason,
+        BoundaryVerdict, FencedLock, FencedLockStatus, Fix, Identity, OwnerGrant, Problem, Reason,
+        Verdict,
     },
     util::text::{is_dns_subdomain, with_sentence},
 };
@@ -33,7 +33,7 @@ pub fn of_lock(
 ) -> Vec<Problem> {
     let Some(verdict) = status.verdict else {
         return vec![Problem::new(
-            reason::PENDING,
+            Reason::Pending,
             "no operator has evaluated this lock: run fencedlock check",
         )];
     };
@@ -41,7 +41,7 @@ pub fn of_lock(
     let mut problems = Vec::new();
     if status.observed_generation != lock.metadata.generation {
         problems.push(Problem::new(
-            reason::PENDING,
+            Reason::Pending,
             "the verdict is for an earlier generation of the spec",
         ));
     }
@@ -51,7 +51,7 @@ pub fn of_lock(
         problems.extend(
             inherited
                 .into_iter()
-                .filter(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
+                .filter(|problem| problem.reason == Reason::WritesWithoutClaim),
         );
     } else {
         problems.extend(registration(lock, status, findings, &inherited));
@@ -93,7 +93,7 @@ fn note_possible_refusal(lock: &FencedLock, problem: &mut Problem) {
 fn add_faults(findings: &LockFindings, problems: &mut Vec<Problem>) {
     let has_store_problem = problems
         .iter()
-        .any(|problem| urgency(&problem.reason) == Priority::Store);
+        .any(|problem| urgency(problem) == Priority::Store);
     let outage = findings.outage.as_ref().filter(|_| !has_store_problem);
 
     let faults = findings
@@ -156,7 +156,7 @@ pub(super) fn of_registration(
             let message = format!(
                 "WriteBoundary {name:?} refers to this lock: list it in spec.writeBoundaries"
             );
-            Problem::new(reason::BOUNDARY_NOT_LISTED, message)
+            Problem::new(Reason::BoundaryNotListed, message)
                 .with_fix(Fix::spec(&json!({"writeBoundaries": [name]})))
         });
 
@@ -182,7 +182,7 @@ fn missing_boundary(lock: &FencedLock, name: &str, unlisted: &[&str]) -> Problem
     });
 
     // A boundary that was deleted by mistake must not disappear from the list.
-    Problem::new(reason::BOUNDARY_MISSING, message)
+    Problem::new(Reason::BoundaryMissing, message)
         .with_fix(fix.map(|fix| fix.with_caution(typos::GUESS)))
 }
 
@@ -194,7 +194,7 @@ pub fn mistyped_lock(lock: &str, boundary: &str, typed: &str) -> Problem {
         typos::hint(lock)
     );
     let fix = Fix::correction(&[("/spec/lockRef/name".to_owned(), typed, lock)]);
-    let mut problem = Problem::new(reason::LOCK_NOT_FOUND, message);
+    let mut problem = Problem::new(Reason::LockNotFound, message);
     problem.boundary = Some(boundary.to_owned());
     problem.with_fix(fix.map(|fix| fix.with_caution(RECREATES)))
 }
@@ -209,7 +209,7 @@ fn stopped_owner(
     let of_epoch = findings.of_epoch.as_ref()?;
 
     let is_cause = |problem: &Problem| {
-        problem.boundary == owner.waits_for && urgency(&problem.reason) == Priority::Store
+        problem.boundary == owner.waits_for && urgency(problem) == Priority::Store
     };
     let message = match owner
         .waits_for
@@ -245,27 +245,29 @@ fn unexplained_verdict(
         )
     })?;
     let of_verdict = findings.of_verdict.as_ref()?;
-    let reason = of_verdict.reason.as_str();
 
-    let has = |reason: &str| known.iter().any(|problem| problem.reason == reason);
-    let is_explained = match reason {
-        reason::BOUNDARY_INVALID
-        | reason::BOUNDARY_VIOLATED
-        | reason::INCONCLUSIVE
-        | reason::LIMIT_NOT_ACCEPTED
-        | reason::PROOF_PENDING => known
+    let has = |reason: Reason| known.iter().any(|problem| problem.reason == reason);
+    let is_explained = match of_verdict.reason() {
+        Some(
+            Reason::BoundaryInvalid
+            | Reason::BoundaryViolated
+            | Reason::Inconclusive
+            | Reason::LimitNotAccepted
+            | Reason::ProofPending,
+        ) => known
             .iter()
-            .filter(|problem| problem.reason != reason::WRITES_WITHOUT_CLAIM)
-            .any(|problem| {
-                problem.boundary.is_some() && urgency(&problem.reason) < Priority::Warning
-            }),
-        reason::NO_BOUNDARY_REGISTERED => has(reason::BOUNDARY_NOT_LISTED),
-        reason::BOUNDARY_MISSING => has(reason::LOCK_NOT_FOUND),
-        reason::NOT_ACTIVATED => is_owner_stopped(status) && !known.is_empty(),
+            .filter(|problem| problem.reason != Reason::WritesWithoutClaim)
+            .any(|problem| problem.boundary.is_some() && urgency(problem) < Priority::Warning),
+        Some(Reason::NoBoundaryRegistered) => has(Reason::BoundaryNotListed),
+        Some(Reason::BoundaryMissing) => has(Reason::LockNotFound),
+        Some(Reason::NotActivated) => is_owner_stopped(status) && !known.is_empty(),
         _ => false,
     };
 
-    (!is_explained && !has(reason)).then(|| of_verdict.clone())
+    let is_listed = known
+        .iter()
+        .any(|problem| problem.reason == of_verdict.reason);
+    (!is_explained && !is_listed).then(|| of_verdict.clone())
 }
 
 /// The owner's identity, without the random suffix if it has the form `<pod>_<suffix>`.

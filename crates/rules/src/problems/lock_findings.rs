@@ -3,8 +3,8 @@
 //! The operator starts with [`LockFindings::new`]. Only [`LockFindings::from_status`] reads a status.
 
 use fencedlock_core::api::{
-    FencedLockStatus, LockClass, Problem,
-    conditions::{ConditionDraft, Truth, find, is_false, lock as on_lock, reason},
+    FencedLockStatus, LockClass, Problem, Reason,
+    conditions::{ConditionDraft, Truth, find, is_false, lock as on_lock},
 };
 
 use super::list::brief_problem;
@@ -74,7 +74,7 @@ impl LockFindings {
                 .map(|reason| Problem::new(reason, message)),
             of_epoch: stated(on_lock::EPOCH_ACTIVE),
             is_boundary_missing: find(conditions, on_lock::BOUNDARY_REGISTERED)
-                .is_some_and(|found| found.reason == reason::BOUNDARY_MISSING),
+                .is_some_and(|found| found.reason == Reason::BoundaryMissing),
             rollback: fault(on_lock::EPOCH_MONOTONIC),
             outage: fault(on_lock::REACHABLE),
             lapse: fault(on_lock::LEASE_RENEWED),

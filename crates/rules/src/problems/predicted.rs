@@ -5,8 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Coverage, FencedLock, LimitName, Problem, WriteBoundary,
-        conditions::{Truth, reason},
+        BoundaryVerdict, Coverage, FencedLock, LimitName, Problem, Reason, WriteBoundary,
+        conditions::Truth,
     },
     util::text::with_sentence,
 };
@@ -119,8 +119,8 @@ pub fn note_unchecked_store(boundary: &WriteBoundary, problems: &mut [Problem]) 
             .fix
             .as_ref()
             .is_some_and(|fix| fix.json_patch.is_some());
-        problem.reason == reason::SECRET_FORBIDDEN
-            || problem.reason == reason::SECRET_KEY_MISSING && has_correction
+        problem.reason == Reason::SecretForbidden
+            || problem.reason == Reason::SecretKeyMissing && has_correction
     };
 
     if let Some(problem) = problems
@@ -159,7 +159,7 @@ impl Namespace {
         }
 
         complete_fixes(boundary, &mut problems);
-        problems.retain(|problem| urgency(&problem.reason) != Priority::NextStep);
+        problems.retain(|problem| urgency(problem) != Priority::NextStep);
         list::sort(&mut problems, |_| false);
         problems
             .into_iter()
@@ -167,12 +167,12 @@ impl Namespace {
             .collect()
     }
 
-    fn expiry(&self, boundary: &WriteBoundary) -> Option<(&'static str, String)> {
+    fn expiry(&self, boundary: &WriteBoundary) -> Option<(Reason, String)> {
         let accepted = boundary.spec.risk_acceptance.as_ref()?;
         let reason = match expiry_state(accepted, self.now, WARNING_PERIOD).0 {
             ExpiryState::Lasts => return None,
-            ExpiryState::EndsSoon => reason::RISK_ACCEPTANCE_EXPIRES_SOON,
-            ExpiryState::Ended => reason::RISK_ACCEPTANCE_EXPIRED,
+            ExpiryState::EndsSoon => Reason::RiskAcceptanceExpiresSoon,
+            ExpiryState::Ended => Reason::RiskAcceptanceExpired,
         };
 
         Some((
@@ -290,17 +290,15 @@ impl Namespace {
             stuck: None,
             owner: &OwnerUnique {
                 status: Truth::Unknown,
-                reason: reason::NOBODY,
+                reason: Reason::Nobody,
                 message: String::new(),
             },
             went_back: None,
         });
 
         let is_own = match evaluation.reason {
-            reason::NO_BOUNDARY_REGISTERED => is_registered,
-            reason::COORDINATOR_GETS_NO_GRANTS
-            | reason::LEASE_SHARED
-            | reason::TOKEN_NOT_ORDERED => true,
+            Reason::NoBoundaryRegistered => is_registered,
+            Reason::CoordinatorGetsNoGrants | Reason::LeaseShared | Reason::TokenNotOrdered => true,
             _ => false,
         };
         is_own.then(|| Problem::new(evaluation.reason, evaluation.message))

@@ -1,4 +1,4 @@
-use fencedlock_core::api::{FencedLock, Fix, Problem, WriteBoundary, conditions::reason};
+use fencedlock_core::api::{FencedLock, Fix, Problem, Reason, WriteBoundary};
 use serde_json::{Value, json};
 
 use super::*;
@@ -65,7 +65,7 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
     };
     let found = [
         Finding::bypass(false, "m"),
-        Problem::new(reason::PRIVILEGE_MISSING, "m").into(),
+        Problem::new(Reason::PrivilegeMissing, "m").into(),
         Finding::failed_check(
             "it may not create schema s",
             Some(SetupFault::PrivilegeMissing),
@@ -205,15 +205,15 @@ fn a_secret_that_hides_the_store_says_so_and_names_the_check() {
     let correction = Fix::correction(&[("/spec/key".to_owned(), "url", "uri")]);
     for (problem, start) in [
         (
-            Problem::new(reason::SECRET_KEY_MISSING, "uri?").with_fix(correction),
+            Problem::new(Reason::SecretKeyMissing, "uri?").with_fix(correction),
             Some("uri? The store was not"),
         ),
         (
-            Problem::new(reason::SECRET_FORBIDDEN, "m"),
+            Problem::new(Reason::SecretForbidden, "m"),
             Some("m. The store was not"),
         ),
         (
-            Problem::new(reason::SECRET_KEY_MISSING, "no key is similar"),
+            Problem::new(Reason::SecretKeyMissing, "no key is similar"),
             None,
         ),
     ] {
@@ -302,7 +302,7 @@ fn a_servers_message_never_becomes_part_of_a_fix() {
 fn a_bad_verdict_always_has_a_problem() {
     let warning = Problem {
         boundary: Some("db".into()),
-        ..Problem::new(reason::NOTHING_MATCHED, "m")
+        ..Problem::new(Reason::NothingMatched, "m")
     };
     for reason in [
         "Inconclusive",
@@ -337,7 +337,7 @@ fn a_lock_names_the_cause_before_its_consequences() {
             condition("Fenced", "Inconclusive", MAY_STILL_REFUSE), condition("LeaseRenewed", "RenewalsStopped", "m")]});
     let login = Problem {
         boundary: Some("db".into()),
-        ..Problem::new(reason::LOGIN_FAILED, "m")
+        ..Problem::new(Reason::LoginFailed, "m")
     };
     let all = lock(&status, vec![login]);
     assert_eq!(
@@ -361,7 +361,7 @@ fn an_unordered_token_comes_before_the_problems_of_a_store() {
         "boundaries": [{"name": "db", "type": "Postgres"}]});
     let secret = Problem {
         boundary: Some("db".into()),
-        ..Problem::new(reason::SECRET_FORBIDDEN, "m")
+        ..Problem::new(Reason::SecretForbidden, "m")
     };
     assert_eq!(
         reasons(&lock(&status, vec![secret])),
@@ -371,7 +371,7 @@ fn an_unordered_token_comes_before_the_problems_of_a_store() {
 
 #[test]
 fn a_list_that_is_too_long_counts_the_rest() {
-    let many = |count, bytes| vec![Problem::new(reason::BYPASS_FOUND, "x".repeat(bytes)); count];
+    let many = |count, bytes| vec![Problem::new(Reason::BypassFound, "x".repeat(bytes)); count];
     assert_eq!(bounded(many(16, 10), LOCK_BOUNDS), many(16, 10));
     for (list, omitted) in [(many(17, 10), "2 problems"), (many(16, 5000), "1 problem:")] {
         let list = bounded(list, LOCK_BOUNDS);

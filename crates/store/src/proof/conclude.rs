@@ -10,7 +10,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     evidence::{BoundaryEvidence, ProofSummary},
-    finding::{Finding, FindingSubject, Findings, Reason},
+    finding::{Finding, FindingReason, FindingSubject, Findings},
 };
 use k8s_openapi::jiff::Timestamp;
 
@@ -134,7 +134,7 @@ pub fn conclude(
     });
     let evidence = BoundaryEvidence {
         examined: true,
-        stands: is_finished && !findings.has(&Reason::GuardAltered),
+        stands: is_finished && !findings.has(&FindingReason::GuardAltered),
         findings,
         proof,
         fence: examination.fence.as_ref().map(Fence::owner),
@@ -156,9 +156,9 @@ fn probe_finding(probe: Probe, outcome: &Outcome, findings: &Findings) -> Option
         Outcome::Failed(failure, cause) => {
             let is_accepted = *failure == ProbeFailure::Accepted;
             let reason = if is_accepted {
-                Reason::StaleWriteAccepted
+                FindingReason::StaleWriteAccepted
             } else {
-                Reason::OwnerRefused
+                FindingReason::OwnerRefused
             };
             (!findings.has(&reason))
                 .then(|| Finding::new(reason, format!("{probe} failed: {cause}")))

@@ -1,7 +1,7 @@
 //! The result of testing a boundary.
 
 use fencedlock_core::api::{KeyFences, ObservedWriter};
-use fencedlock_rules::finding::{Finding, Findings, Obstacle, Reason};
+use fencedlock_rules::finding::{Finding, FindingReason, Findings, Obstacle};
 use k8s_openapi::jiff::Timestamp;
 use thiserror::Error;
 
@@ -162,7 +162,8 @@ impl Examination {
 
     /// Whether the guard is unaltered, and no other lock guards its targets.
     pub fn is_sound(&self) -> bool {
-        !self.findings.has(&Reason::GuardAltered) && !self.findings.has(&Reason::TargetShared)
+        !self.findings.has(&FindingReason::GuardAltered)
+            && !self.findings.has(&FindingReason::TargetShared)
     }
 
     /// Ends a proof attempt that did not install the declared guard, because of a side effect. Bypasses affect the
@@ -194,7 +195,7 @@ impl Examination {
     ) -> Result<Self, ExamineError> {
         self.voids_proof |= matches!(error, ExamineError::VoidsProof(_));
 
-        let is_not_durable = self.findings.has(&Reason::NotDurable);
+        let is_not_durable = self.findings.has(&FindingReason::NotDurable);
         let is_kept = match keep {
             KeepPartial::Always => true,
             KeepPartial::UnlessVoided => {
@@ -289,16 +290,19 @@ mod tests {
                 ["kept kept valid valid valid", "kept void void void void"],
             ),
             (
-                with(Reason::Limit(LimitName::FailoverMayForget)),
+                with(FindingReason::Limit(LimitName::FailoverMayForget)),
                 ["kept kept valid void void", "kept void void void void"],
             ),
-            (with(Reason::NotDurable), ["kept kept kept void void"; 2]),
             (
-                with(Reason::WriterBypass),
+                with(FindingReason::NotDurable),
+                ["kept kept kept void void"; 2],
+            ),
+            (
+                with(FindingReason::WriterBypass),
                 ["kept kept kept kept valid", "kept kept kept kept void"],
             ),
-            (with(Reason::GuardAltered), always),
-            (with(Reason::TargetShared), always),
+            (with(FindingReason::GuardAltered), always),
+            (with(FindingReason::TargetShared), always),
             (
                 Examination {
                     answers: Some(failed),

@@ -121,7 +121,7 @@ fn assert_unproven(objects: &[Value], reason: &str, text: &str) -> Assessment {
     let result = input(objects).evaluate(&options(false));
     let lock = &result.locks[0].judged;
     assert_eq!(
-        (lock.verdict, lock.reason),
+        (lock.verdict, lock.reason.as_str()),
         (Verdict::Unproven, reason),
         "{lock:?}"
     );
@@ -278,7 +278,7 @@ fn proven_status_does_not_hide_external_effects_in_a_cluster() {
             .2
     };
     assert_eq!(
-        [reason("x"), reason(CERT_MANAGER)],
+        [reason("x"), reason(CERT_MANAGER)].map(|reason| reason.to_string()),
         ["AllProbesPassed", "LimitNotAccepted"]
     );
 }

@@ -469,7 +469,7 @@ fn rbac_in_manifests_shows_writes_that_are_not_covered() {
         );
         let verdict = &result.locks[0].judged;
         assert_eq!(
-            verdict.reason,
+            verdict.reason.as_str(),
             uncovered.map_or("ProofPending", |_| "LimitNotAccepted"),
             "{verdict:?}"
         );

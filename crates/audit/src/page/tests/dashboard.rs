@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use fencedlock_core::api::{BoundaryVerdict, Fenced, Verdict, conditions::reason};
+use fencedlock_core::api::{BoundaryVerdict, Fenced, Reason, Verdict};
 
 use super::*;
 use crate::page::protection::Protection;
@@ -224,7 +224,7 @@ fn a_trial_is_no_alarm_but_hides_no_fault() {
     let mut faulty = lock.boundaries[0].clone();
     faulty.judged = faulty
         .judged
-        .map(|(type_, ..)| (type_, BoundaryVerdict::Unproven, reason::BYPASS_FOUND));
+        .map(|(type_, ..)| (type_, BoundaryVerdict::Unproven, Reason::BypassFound));
     lock.boundaries.push(faulty);
     assert_eq!(
         Protection::of(&lock, Some(Fenced::No)),

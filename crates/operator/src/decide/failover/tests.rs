@@ -344,15 +344,15 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
     let boundary = boundary(None, &Value::Null);
     let now = Timestamp::UNIX_EPOCH;
     for (history, expected, command) in [
-        ("p sync a, a<p sync", reason::ALL_PROBES_PASSED, None),
+        ("p sync a, a<p sync", Reason::AllProbesPassed, None),
         (
             "p async a, p sync",
-            reason::LIMIT_NOT_ACCEPTED,
+            Reason::LimitNotAccepted,
             Some("fencedlock forget-standby import -n shop"),
         ),
         (
             "p async a, a sync",
-            reason::RECOVERY_REQUIRED,
+            Reason::RecoveryRequired,
             Some("fencedlock recover import -n shop"),
         ),
     ] {

@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockStatus,
-        conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
+        FencedLock, FencedLockStatus, Reason,
+        conditions::{ConditionDraft, Truth, find, lock as on_lock},
     },
     epoch::{
         grant::{self, GrantOutcome, LeaseRead},
@@ -34,7 +34,7 @@ pub(super) struct Assessment {
     pub(super) boundaries: Vec<RequiredBoundary>,
     pub(super) ownership: Ownership,
     pub(super) owner: OwnerUnique,
-    pub(super) rollback: Option<(&'static str, String)>,
+    pub(super) rollback: Option<(Reason, String)>,
     pub(super) health: Vec<ConditionDraft>,
 }
 
@@ -109,9 +109,7 @@ pub(super) fn assess(
 }
 
 /// Converts a reason with an owned message to one with a borrowed message.
-pub(super) fn borrow_cause<'a>(
-    cause: Option<&'a (&'static str, String)>,
-) -> Option<(&'static str, &'a str)> {
+pub(super) fn borrow_cause<'a>(cause: Option<&'a (Reason, String)>) -> Option<(Reason, &'a str)> {
     cause.map(|(reason, message)| (*reason, message.as_str()))
 }
 
@@ -173,7 +171,7 @@ fn external_owner_unique(coordinator: &str) -> OwnerUnique {
     );
     OwnerUnique {
         status: Truth::Unknown,
-        reason: reason::OPAQUE,
+        reason: Reason::Opaque,
         message,
     }
 }
@@ -211,7 +209,7 @@ fn owner_unique(
     };
 
     if let GrantOutcome::HolderUnusable(error) = &epochs.standing {
-        return unknown(reason::HOLDER_UNUSABLE, error.to_string());
+        return unknown(Reason::HolderUnusable, error.to_string());
     }
 
     let identity = observed
@@ -226,11 +224,11 @@ fn owner_unique(
         // An unreadable Lease may still have an owner.
         LeaseRead::Forbidden(permission) => {
             return unknown(
-                reason::FORBIDDEN,
+                Reason::Forbidden,
                 format!("the operator may not {permission}"),
             );
         }
-        LeaseRead::Unreadable(cause) => return unknown(reason::LEASE_UNREADABLE, cause.clone()),
+        LeaseRead::Unreadable(cause) => return unknown(Reason::LeaseUnreadable, cause.clone()),
         LeaseRead::Found(lease) => Some(lease),
         LeaseRead::Missing | LeaseRead::NoCoordinator => None,
     };
@@ -252,7 +250,7 @@ fn owner_unique(
     let held_back = activations
         .iter()
         .find_map(|(_, activation)| match activation {
-            ActivationState::HeldBack(reason::DRAINING, _) => None,
+            ActivationState::HeldBack(Reason::Draining, _) => None,
             ActivationState::HeldBack(reason, cause) => Some((*reason, cause.clone())),
             _ => None,
         });
@@ -334,15 +332,12 @@ fn evaluate_boundary(
 }
 
 /// The reason and message for `EpochMonotonic=False`. A rollback is reported until the next grant is active.
-fn rollback(
-    epochs: &grant::GrantDecision,
-    before: &FencedLockStatus,
-) -> Option<(&'static str, String)> {
+fn rollback(epochs: &grant::GrantDecision, before: &FencedLockStatus) -> Option<(Reason, String)> {
     if let GrantOutcome::NotMinted(
         error @ (MintError::FenceImplausible { .. } | MintError::JumpTooLarge { .. }),
     ) = &epochs.standing
     {
-        return Some((reason::FENCE_IMPLAUSIBLE, error.to_string()));
+        return Some((Reason::FenceImplausible, error.to_string()));
     }
 
     let was_reported =
@@ -352,6 +347,6 @@ fn rollback(
         let message = "a boundary or the reservation has a higher epoch than the lock, so something \
                        was restored from a backup. Keep writers stopped until every boundary shows the next \
                        grant's epoch as its fence";
-        (reason::STATE_ROLLED_BACK, message.to_owned())
+        (Reason::StateRolledBack, message.to_owned())
     })
 }

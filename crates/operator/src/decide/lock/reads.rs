@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        FencedLockStatus, LockClass,
-        conditions::{find, is_false, lock as on_lock, reason},
+        FencedLockStatus, LockClass, Reason,
+        conditions::{find, is_false, lock as on_lock},
     },
     epoch::recorded::OwnerRecord,
 };
@@ -66,7 +66,7 @@ fn changes_external_rollback(
 ) -> bool {
     let reports = |status: &FencedLockStatus| {
         find(&status.conditions, on_lock::EPOCH_MONOTONIC)
-            .is_some_and(|c| c.reason == reason::STATE_ROLLED_BACK)
+            .is_some_and(|c| c.reason == Reason::StateRolledBack)
     };
     observed.lock.spec.coordinator.external.is_some() && reports(next) != reports(before)
 }

@@ -66,7 +66,7 @@ pub(super) fn next_status(
     let mut status = FencedLockStatus {
         observed_generation: observed.lock.metadata.generation,
         verdict: Some(evaluation.verdict),
-        reason: Some(evaluation.reason.to_owned()),
+        reason: Some(evaluation.reason.into()),
         fenced,
         fenced_as,
         epoch: decision.epoch,

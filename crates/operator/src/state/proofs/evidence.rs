@@ -5,12 +5,12 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{KeyFences, Problem, WriteBoundary, conditions::reason},
+    api::{KeyFences, Problem, Reason, WriteBoundary},
     epoch::Epoch,
 };
 use fencedlock_rules::{
     evidence::BoundaryEvidence,
-    finding::{Finding, Findings, Reason},
+    finding::{Finding, FindingReason, Findings},
     recorded_findings::from_status,
 };
 use fencedlock_store::{
@@ -160,7 +160,7 @@ impl ProofEvidence {
     fn void_if_outdated(&mut self, found: &Examination, generation: Option<i64>) -> Option<String> {
         let unfinished = found.findings.unproven_cause();
 
-        if matches!(unfinished, Some((reason::DRAINING, _))) {
+        if matches!(unfinished, Some((Reason::Draining, _))) {
             // A drain is expected after a change of the spec, and must not cause a warning.
             self.proven = None;
             None
@@ -177,8 +177,8 @@ impl ProofEvidence {
     /// The time until the next attempt, if the backend or a withdrawal keeps one from giving a proof.
     pub(super) fn proof_delay(&self, examined: &Examined) -> Option<Duration> {
         match examined.examination.findings.unproven_cause() {
-            Some((reason::DRAINING, _)) => Some(DRAIN_POLL),
-            None | Some((reason::INCONCLUSIVE, _)) => {
+            Some((Reason::Draining, _)) => Some(DRAIN_POLL),
+            None | Some((Reason::Inconclusive, _)) => {
                 (Some(examined.started) <= self.withdrawn_until).then_some(DRAIN_POLL)
             }
             Some(_) => Some(REPAIR_DELAY),
@@ -224,7 +224,7 @@ impl ProofEvidence {
             seen.examined = false;
             if !self.diagnosis.is_empty() {
                 seen.findings
-                    .retain(|finding| !matches!(finding.reason, Reason::Advisory(_)));
+                    .retain(|finding| !matches!(finding.reason, FindingReason::Advisory(_)));
                 seen.findings.advise(self.diagnosis.iter().cloned());
             }
         }
@@ -251,8 +251,12 @@ impl ProofEvidence {
 /// Adds the limits and the durability risk of an earlier proof that still counts, because the steps that found them
 /// may not have run this time. The limits keep their order.
 fn with_earlier_risks(new: &Findings, earlier: &Findings) -> Findings {
-    let is_risk =
-        |finding: &&Finding| matches!(finding.reason, Reason::Limit(_) | Reason::NotDurable);
+    let is_risk = |finding: &&Finding| {
+        matches!(
+            finding.reason,
+            FindingReason::Limit(_) | FindingReason::NotDurable
+        )
+    };
     let mut all: Findings = earlier.iter().filter(is_risk).cloned().collect();
 
     for finding in new.iter() {

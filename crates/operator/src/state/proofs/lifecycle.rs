@@ -11,7 +11,7 @@ use fencedlock_core::{
 use fencedlock_rules::{
     counts_reset::CountsReset,
     evidence::BoundaryEvidence,
-    finding::{Finding, Reason},
+    finding::{Finding, FindingReason},
 };
 use fencedlock_store::{ExamineRequest, Fence, MovedBy, Recovery, Urgency};
 use k8s_openapi::jiff::Timestamp;
@@ -342,7 +342,11 @@ impl Lifecycle {
         let status = boundary.status.as_ref();
         let fence = status.and_then(|status| status.fence.as_ref());
 
-        request.repair = self.evidence.seen.findings.has(&Reason::GuardAltered);
+        request.repair = self
+            .evidence
+            .seen
+            .findings
+            .has(&FindingReason::GuardAltered);
         request.is_known = fence.is_some() || has_published_proof(boundary);
         request.is_activated =
             fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
@@ -460,7 +464,7 @@ impl Lifecycle {
             !was_moved
         };
         let is_rolled_back = is_news && is_lower && is_rolled_back(boundary, epoch);
-        let is_damaged = found.findings.has(&Reason::GuardAltered)
+        let is_damaged = found.findings.has(&FindingReason::GuardAltered)
             || is_rolled_back && found.findings.unfinished().is_some();
 
         let is_same_server = evidence
@@ -720,7 +724,7 @@ mod tests {
             (
                 seen.proof.is_some(),
                 seen.findings.limits().count(),
-                seen.findings.has(&Reason::NotDurable),
+                seen.findings.has(&FindingReason::NotDurable),
             )
         };
         let mut limited = clean.clone();
@@ -729,7 +733,7 @@ mod tests {
             .push(Finding::limit(LimitName::FailoverMayForget, ""));
         limited
             .findings
-            .push(Finding::new(Reason::NotDurable, "fsync is off"));
+            .push(Finding::new(FindingReason::NotDurable, "fsync is off"));
         let mut incomplete = Examination {
             answers: None,
             ..clean.clone()

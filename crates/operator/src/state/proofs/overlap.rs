@@ -3,7 +3,7 @@
 //! The compare-and-swap does not prevent that: both watch the boundary, so each writes over its current version.
 
 use fencedlock_core::{
-    api::{BoundaryVerdict, WriteBoundaryStatus, conditions::reason},
+    api::{BoundaryVerdict, Reason, WriteBoundaryStatus},
     epoch::Epoch,
 };
 use tokio::time::Instant;
@@ -14,7 +14,7 @@ use crate::decide::boundary::fence_epoch;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Standing {
     verdict: Option<BoundaryVerdict>,
-    reason: Option<&'static str>,
+    reason: Option<Reason>,
     fence: Option<Epoch>,
 }
 
@@ -22,7 +22,7 @@ impl Standing {
     fn of(status: Option<&WriteBoundaryStatus>) -> Self {
         Self {
             verdict: status.and_then(|status| status.verdict),
-            reason: status.and_then(|status| reason::known(status.reason.as_deref()?)),
+            reason: status.and_then(|status| Reason::named(status.reason.as_deref()?)),
             fence: status.and_then(fence_epoch),
         }
     }

@@ -3,9 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{
-        DRILL_ANNOTATION, KeyFences, LimitName, ShortDuration, WriteBoundary, conditions::reason,
-    },
+    api::{DRILL_ANNOTATION, KeyFences, LimitName, Reason, ShortDuration, WriteBoundary},
     epoch::Epoch,
 };
 use fencedlock_memory::Memory;
@@ -13,7 +11,7 @@ use fencedlock_rules::{
     boundary::{BoundaryVerdictInput, evaluate},
     counts_reset::COUNTS_RESET_ANNOTATION,
     evidence::{Evidence, LockState},
-    finding::{Finding, Obstacle, Reason},
+    finding::{Finding, FindingReason, Obstacle},
 };
 use fencedlock_store::{
     Backend, Examination, ExamineError, ExamineRequest, Fence, Handover, MovedBy, Observation,
@@ -118,7 +116,7 @@ impl Scenario {
     }
 
     /// The reason of the verdict. The lock's state does not affect it.
-    fn reason(&self) -> &'static str {
+    fn reason(&self) -> Reason {
         let findings = self.proofs.evidence(&self.boundary, self.now());
         let facts = BoundaryVerdictInput {
             spec: &self.boundary.spec,
@@ -186,7 +184,7 @@ impl Scenario {
             "status-fence" => self.set_status(&json!({"fence": {"epoch": number, "holder": ""}})),
             "status-unproven" => self.set_status(&json!({"proof": null, "verdict": "Unproven"})),
             "publish" => {
-                let verdict = if self.reason() == reason::ALL_PROBES_PASSED {
+                let verdict = if self.reason() == Reason::AllProbesPassed {
                     "Proven"
                 } else {
                     "Unproven"
@@ -232,7 +230,7 @@ impl Scenario {
         };
         let drill = self.proofs.drill(&self.boundary);
         let parts = [
-            Some(self.reason().to_owned()),
+            Some(self.reason().to_string()),
             self.proofs
                 .proof(&self.boundary, self.now())
                 .map(|_| "proof".to_owned()),
@@ -279,9 +277,9 @@ async fn result(name: &str, number: u64) -> Result<Examination, ExamineError> {
         "incomplete" | "voiding" | "failover" | "draining" | "unenrolled"
     ) {
         let reason = match name {
-            "draining" => reason::DRAINING,
-            "unenrolled" => reason::NOT_ENROLLED,
-            _ => reason::INCONCLUSIVE,
+            "draining" => Reason::Draining,
+            "unenrolled" => Reason::NotEnrolled,
+            _ => Reason::Inconclusive,
         };
         found.answers = None;
         found
@@ -296,7 +294,7 @@ async fn result(name: &str, number: u64) -> Result<Examination, ExamineError> {
         "bypass" => found.findings.push(Finding::bypass(true, "a bypass")),
         "altered" => found
             .findings
-            .push(Finding::new(Reason::GuardAltered, "disabled")),
+            .push(Finding::new(FindingReason::GuardAltered, "disabled")),
         "limited" => found
             .findings
             .push(Finding::limit(LimitName::FailoverMayForget, "x")),

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use fencedlock_client::ledger::{LedgerLocation, Roles};
 use fencedlock_core::{
-    api::{GuardMode, WritesPerEpoch, conditions::reason},
+    api::{GuardMode, Reason, WritesPerEpoch},
     epoch::Epoch,
 };
 use fencedlock_store::{ExamineRequest, Owner};
@@ -94,7 +94,7 @@ async fn assert_withheld(application: &Application) {
     let report = application.report(false).await;
     assert_eq!(
         report.unproven_reason(),
-        Some(reason::SIDE_EFFECT_NOT_ACCEPTED),
+        Some(Reason::SideEffectNotAccepted),
         "{report:?}"
     );
     assert!(report.voids_proof && !is_proven(&report));

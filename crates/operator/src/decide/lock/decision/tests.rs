@@ -2,8 +2,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use fencedlock_core::{
     api::{
-        BoundaryType, Contract, FencedLock, GuardMode, MAX_BOUNDARIES, OwnerGrant, Verdict,
-        conditions::{find, lock as on, reason},
+        BoundaryType, Contract, FencedLock, GuardMode, MAX_BOUNDARIES, OwnerGrant, Reason, Verdict,
+        conditions::{find, lock as on},
     },
     epoch::{
         Epoch, Holder,
@@ -156,13 +156,13 @@ fn unreadable_lease_is_not_treated_as_vacant() {
     };
     assert_eq!(
         seen(LeaseRead::Forbidden("get leases".into())),
-        reason::FORBIDDEN
+        Reason::Forbidden
     );
     assert_eq!(
         seen(LeaseRead::Unreadable("gone".into())),
-        reason::LEASE_UNREADABLE
+        Reason::LeaseUnreadable
     );
-    assert_eq!(seen(LeaseRead::Missing), reason::NOBODY);
+    assert_eq!(seen(LeaseRead::Missing), Reason::Nobody);
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn revocation_is_active_only_after_the_fences_moved() {
     let failed = decision_for(&observed);
     let (why, text) = message(&failed);
     assert!(
-        why == reason::REVOKED
+        why == Reason::Revoked
             && text.contains("\"db\" may still admit it")
             && text.contains("down"),
         "{text}"
@@ -354,10 +354,10 @@ fn proven(name: &str) -> BoundaryEntry {
 }
 
 /// The values of the default `kubectl get` columns.
-fn row(decision: &LockDecision) -> (Verdict, &str, &str, Option<OwnerGrant>, Option<&str>) {
+fn row(decision: &LockDecision) -> (Verdict, Reason, &str, Option<OwnerGrant>, Option<&str>) {
     let FencedLockStatus {
         verdict,
-        reason,
+
         boundary_summary,
         owner,
         ..
@@ -365,7 +365,7 @@ fn row(decision: &LockDecision) -> (Verdict, &str, &str, Option<OwnerGrant>, Opt
     let owner = owner.as_ref();
     (
         verdict.unwrap(),
-        reason.as_deref().unwrap(),
+        decision.status.reason().unwrap(),
         boundary_summary.as_deref().unwrap_or_default(),
         owner.map(|owner| owner.grant),
         owner.and_then(|owner| owner.waits_for.as_deref()),
@@ -377,8 +377,8 @@ fn row(decision: &LockDecision) -> (Verdict, &str, &str, Option<OwnerGrant>, Opt
 #[test]
 fn lock_is_not_enforced_while_its_owner_is_blocked() {
     use Verdict::{Enforced, Unproven};
-    let ok = reason::ALL_BOUNDARIES_PROVEN;
-    let no = reason::NOT_ACTIVATED;
+    let ok = Reason::AllBoundariesProven;
+    let no = Reason::NotActivated;
     let mut observed = observed("CorrectnessCritical", proven("one"));
     observed.boundaries.push(proven("two"));
     observed.activations = [("one".to_owned(), ActivationState::Done)].into();
@@ -492,7 +492,7 @@ fn a_blocked_lock_needs_no_further_write() {
         .unreadable_fences
         .insert("db".into(), UnreadFence::Failed("down".into()));
     let first = decision_for(&observed);
-    assert_eq!(first.status.reason.as_deref(), Some(reason::NOT_ACTIVATED));
+    assert_eq!(first.status.reason(), Some(Reason::NotActivated));
 
     let mut observed = recorded(observed, &first);
     for second in [1, 2, 20] {
@@ -530,18 +530,18 @@ fn rollback_is_reported_until_the_next_grant_is_active() {
             .reason
             .clone()
     };
-    assert_eq!(monotonic(&first), reason::STATE_ROLLED_BACK);
+    assert_eq!(monotonic(&first), Reason::StateRolledBack);
     let mut observed = recorded(observed, &first);
     observed.remembered = Epoch::new(42).ok();
     assert_eq!(
         monotonic(&decision_for(&observed)),
-        reason::STATE_ROLLED_BACK,
+        Reason::StateRolledBack,
         "the grant is still pending"
     );
     observed
         .activations
         .insert("db".into(), ActivationState::Done);
-    assert_eq!(monotonic(&decision_for(&observed)), reason::NEVER_WENT_BACK);
+    assert_eq!(monotonic(&decision_for(&observed)), Reason::NeverWentBack);
 }
 
 /// A fence that someone has lowered again must not block the grant forever.
@@ -581,10 +581,10 @@ fn superseded_activation_is_repeated_only_if_the_fence_is_no_longer_ahead() {
 #[test]
 fn every_part_of_the_status_tells_a_refused_list_from_a_failed_one() {
     for (unread, expected) in [
-        (UnreadBoundaries::Refused("no".into()), reason::FORBIDDEN),
+        (UnreadBoundaries::Refused("no".into()), Reason::Forbidden),
         (
             UnreadBoundaries::Failed("down".into()),
-            reason::BOUNDARY_UNREADABLE,
+            Reason::BoundaryUnreadable,
         ),
     ] {
         let mut observed = active();
@@ -593,7 +593,7 @@ fn every_part_of_the_status_tells_a_refused_list_from_a_failed_one() {
 
         let status = decision_for(&observed).status;
         let registered = find(&status.conditions, on::BOUNDARY_REGISTERED).unwrap();
-        assert_eq!(status.reason.as_deref(), Some(expected));
+        assert_eq!(status.reason(), Some(expected));
         assert_eq!(registered.reason, expected);
         assert!(
             status
@@ -625,7 +625,7 @@ fn unreadable_boundary_blocks_grants_and_minting() {
             find(&waits.status.conditions, on::EPOCH_ACTIVE)
                 .unwrap()
                 .reason,
-            reason::ACTIVATION_FAILED
+            Reason::ActivationFailed
         );
 
         let mut active = observed("CorrectnessCritical", guard("Enforce"));
@@ -647,7 +647,7 @@ fn unreadable_boundary_blocks_grants_and_minting() {
             find(&next.status.conditions, on::EPOCH_ACTIVE)
                 .unwrap()
                 .reason,
-            reason::FENCE_UNREADABLE
+            Reason::FenceUnreadable
         );
         assert_eq!(
             next.status.boundaries[0].fence,
@@ -677,7 +677,7 @@ fn grant_waits_while_boundaries_cannot_be_listed() {
     let condition = find(&waits.status.conditions, on::EPOCH_ACTIVE).unwrap();
     assert_eq!(
         (condition.status.as_str(), condition.reason.as_str()),
-        ("False", reason::FORBIDDEN),
+        ("False", Reason::Forbidden.as_str()),
         "{}",
         condition.message
     );
@@ -1000,7 +1000,8 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
         find(&decision.status.conditions, on::EPOCH_ACTIVE)
             .unwrap()
             .reason
-            .clone()
+            .parse::<Reason>()
+            .unwrap()
     };
     let reconcile = |mut observed: LockSnapshot, now: i64, holder: &str, read: PodRead| {
         observed.now = at(now);
@@ -1016,8 +1017,8 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
             let decision;
             (observed, decision) = reconcile(observed, now, holder, pod(holder, 1));
             assert_eq!(
-                (decision.activate.len(), reason(&decision).as_str()),
-                (1, reason::ACTIVATION_PENDING)
+                (decision.activate.len(), reason(&decision)),
+                (1, Reason::ActivationPending)
             );
         }
         let (observed, again) = reconcile(observed, 30, "x", pod("x", 1));
@@ -1054,12 +1055,12 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
                 find(&decision.status.conditions, on::OWNER_UNIQUE)
                     .unwrap()
                     .reason,
-                reason::PROCESS_REUSED
+                Reason::ProcessReused
             );
             continue;
         }
         assert!(again.activate.is_empty(), "it must not be activated");
-        assert_eq!(reason(&again), reason::PROCESS_REUSED);
+        assert_eq!(reason(&again), Reason::ProcessReused);
         assert!(
             again
                 .announcements
@@ -1076,8 +1077,8 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
         };
         let draining = decision_for(&restarted);
         assert_eq!(
-            (draining.activate.len(), reason(&draining).as_str()),
-            (0, reason::DRAINING)
+            (draining.activate.len(), reason(&draining)),
+            (0, Reason::Draining)
         );
         assert_eq!(draining.until, Some(at(71)));
         let next = decision_for(&LockSnapshot {
@@ -1085,8 +1086,8 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
             ..recorded(restarted, &draining)
         });
         assert_eq!(
-            (next.activate.as_slice(), reason(&next).as_str()),
-            (["db".to_owned()].as_slice(), reason::ACTIVATION_PENDING)
+            (next.activate.as_slice(), reason(&next)),
+            (["db".to_owned()].as_slice(), Reason::ActivationPending)
         );
         assert_eq!(
             next.status.recent_owners.len(),
@@ -1174,7 +1175,7 @@ fn activation_waits_until_the_holder_pod_is_known() {
     let epoch_active = find(&first.status.conditions, on::EPOCH_ACTIVE).unwrap();
     assert_eq!(
         (epoch_active.reason.as_str(), first.activate.len()),
-        (reason::HOLDER_POD_UNKNOWN, 0),
+        (Reason::HolderPodUnknown.as_str(), 0),
         "{}",
         epoch_active.message
     );

@@ -52,8 +52,8 @@ fn decide_for(
     })
 }
 
-fn reason_of<'a>(decision: &'a LockDecision, type_: &str) -> &'a str {
-    &find(&decision.status.conditions, type_).unwrap().reason
+fn reason_of(decision: &LockDecision, type_: &str) -> Reason {
+    Reason::named(&find(&decision.status.conditions, type_).unwrap().reason).unwrap()
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn databases_count_independently_and_their_takes_are_no_terms() {
         ),
         (Some(950), Some("2/2"))
     );
-    assert_eq!(reason_of(&later, on::EPOCH_ACTIVE), reason::DATABASE_EPOCHS);
+    assert_eq!(reason_of(&later, on::EPOCH_ACTIVE), Reason::DatabaseEpochs);
     assert_eq!(status.conditions, first.status.conditions);
     assert!(
         status.owner.is_none() && status.terms.is_empty() && later.announcements.is_empty(),
@@ -88,7 +88,7 @@ fn databases_count_independently_and_their_takes_are_no_terms() {
     let fewer = decide_for(&keyed(), 0, &both(950, 8)[1..], Some(&later), 61);
     assert_eq!(
         reason_of(&fewer, on::EPOCH_MONOTONIC),
-        reason::NEVER_WENT_BACK
+        Reason::NeverWentBack
     );
 }
 
@@ -98,7 +98,7 @@ fn floor_is_pending_until_applied_although_takes_have_passed_it() {
     let pending = decide_for(&keyed(), 1_000, &behind, None, 0);
     assert_eq!(
         reason_of(&pending, on::EPOCH_ACTIVE),
-        reason::FLOOR_NOT_APPLIED
+        Reason::FloorNotApplied
     );
     assert_eq!(
         (pending.status.boundary_summary.as_deref(), pending.until),
@@ -106,8 +106,8 @@ fn floor_is_pending_until_applied_although_takes_have_passed_it() {
     );
     let stuck = decide_for(&keyed(), 1_000, &behind, Some(&pending), 30);
     assert_eq!(
-        (stuck.status.reason.as_deref(), stuck.status.fenced),
-        (Some(reason::FLOOR_NOT_APPLIED), Some(Fenced::No))
+        (stuck.status.reason(), stuck.status.fenced),
+        (Some(Reason::FloorNotApplied), Some(Fenced::No))
     );
     let applied = decide_for(
         &keyed(),
@@ -123,11 +123,11 @@ fn floor_is_pending_until_applied_although_takes_have_passed_it() {
 fn restored_database_is_reported_until_the_floor_is_raised() {
     let mut last = None;
     for (highest, floor, expected) in [
-        (900, 0, reason::ALL_BOUNDARIES_PROVEN),
-        (400, 0, reason::STATE_ROLLED_BACK),
-        (950, 0, reason::STATE_ROLLED_BACK),
-        (2_000, 2_000, reason::ALL_BOUNDARIES_PROVEN),
-        (2_100, 2_000, reason::ALL_BOUNDARIES_PROVEN),
+        (900, 0, Reason::AllBoundariesProven),
+        (400, 0, Reason::StateRolledBack),
+        (950, 0, Reason::StateRolledBack),
+        (2_000, 2_000, Reason::AllBoundariesProven),
+        (2_100, 2_000, Reason::AllBoundariesProven),
     ] {
         let decision = decide_for(
             &keyed(),
@@ -136,11 +136,7 @@ fn restored_database_is_reported_until_the_floor_is_raised() {
             last.as_ref(),
             0,
         );
-        assert_eq!(
-            decision.status.reason.as_deref(),
-            Some(expected),
-            "{highest}"
-        );
+        assert_eq!(decision.status.reason(), Some(expected), "{highest}");
         last = Some(decision);
     }
 }

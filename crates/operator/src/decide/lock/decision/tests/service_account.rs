@@ -3,7 +3,7 @@
 use fencedlock_core::api::LimitName;
 use fencedlock_rules::{
     evidence::BoundaryEvidence,
-    finding::{Finding, Obstacle, Reason},
+    finding::{Finding, FindingReason, Obstacle},
 };
 use serde_json::Value;
 
@@ -52,7 +52,7 @@ fn reconcile(
 }
 
 fn draining() -> ActivationState {
-    ActivationState::HeldBack(reason::DRAINING, "waiting".into())
+    ActivationState::HeldBack(Reason::Draining, "waiting".into())
 }
 
 fn unconfirmed() -> ActivationState {
@@ -105,7 +105,7 @@ fn drain_does_not_hide_a_failure_of_another_boundary() {
         row(&decision),
         (
             Verdict::Unproven,
-            reason::NOT_ACTIVATED,
+            Reason::NotActivated,
             "0/2",
             Some(OwnerGrant::Blocked),
             Some("other")
@@ -115,7 +115,7 @@ fn drain_does_not_hide_a_failure_of_another_boundary() {
 
 #[test]
 fn activation_that_the_backend_holds_back_is_reported_and_retried() {
-    for cause in [reason::NOT_ENROLLED, reason::ACCOUNT_SHARED] {
+    for cause in [Reason::NotEnrolled, Reason::AccountShared] {
         let mut snapshot = pending(account(&json!({}), |_| ()));
         let decision = reconcile(
             &mut snapshot,
@@ -147,13 +147,13 @@ fn backend_reasons_reach_the_lock_and_only_a_drain_causes_no_warning() {
     // A server that is not supported makes the boundary invalid instead.
     for cause in evidence::BACKEND_REASONS
         .into_iter()
-        .filter(|cause| *cause != reason::NOT_SUPPORTED)
+        .filter(|cause| *cause != Reason::NotSupported)
     {
         let mut snapshot = pending(account(&json!({}), |_| ()));
         snapshot.boundaries = vec![account(&json!({}), |findings| {
             findings.proof = None;
             findings.findings.push(Finding::new(
-                Reason::Unproven(Obstacle::named(cause)),
+                FindingReason::Unproven(Obstacle::named(cause)),
                 "the cause",
             ));
         })];
@@ -170,7 +170,7 @@ fn backend_reasons_reach_the_lock_and_only_a_drain_causes_no_warning() {
         );
         assert_eq!(
             decision.announcements.iter().any(|event| event.warning),
-            cause != reason::DRAINING
+            cause != Reason::Draining
         );
     }
 }
@@ -206,11 +206,7 @@ fn each_limit_needs_an_acceptance_and_weak_settings_give_no_contract() {
             })))
         };
         let mut spec = json!({"serviceAccount": settings});
-        assert_eq!(
-            row(&evaluate(&spec)).1,
-            reason::LIMIT_NOT_ACCEPTED,
-            "{limit}"
-        );
+        assert_eq!(row(&evaluate(&spec)).1, Reason::LimitNotAccepted, "{limit}");
         spec["riskAcceptance"] = json!({"covers": [limit], "acceptedBy": "x", "reason": "y", "expires": at(60).to_string()});
         let LockDecision {
             status: accepted, ..
