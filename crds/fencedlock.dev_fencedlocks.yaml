@@ -530,6 +530,29 @@ spec:
                 description: "`owner.holder` for display, without the random suffix that follows a pod's name."
                 maxLength: 512
                 type: string
+              lapse:
+                description: >-
+                  The owner that has stopped renewing its Lease. Set only while the condition
+                  `LeaseRenewed` is false.
+                properties:
+                  holder:
+                    description: The owner's identity.
+                    maxLength: 512
+                    type: string
+                  renewedAt:
+                    description: >-
+                      The last renewal or the acquisition, by the owner's clock. Absent if the Lease
+                      has neither time.
+                    format: date-time
+                    type: string
+                required:
+                - holder
+                type: object
+              mayStillRefuse:
+                description: >-
+                  True if the lock is not fenced only because a guard that enforces has no
+                  current proof.
+                type: boolean
               observedGeneration:
                 description: The generation of the spec that this status is about.
                 format: int64
@@ -633,8 +656,8 @@ spec:
                       maxLength: 64
                       type: string
                   required:
-                  - reason
                   - message
+                  - reason
                   type: object
                 maxItems: 16
                 type: array

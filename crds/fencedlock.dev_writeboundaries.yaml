@@ -1973,6 +1973,9 @@ spec:
                       description: An explanation of the limit for this boundary.
                       maxLength: 512
                       type: string
+                    hasRemedy:
+                      description: True if `detail` also says how to remove or accept the limit.
+                      type: boolean
                     name:
                       description: The limit's name, as used in `riskAcceptance.covers`.
                       enum:
@@ -2065,6 +2068,15 @@ spec:
                 description: The generation of the spec that this status is about.
                 format: int64
                 type: integer
+              orphanedGuards:
+                description: >-
+                  The first guards in the same store whose boundaries were deleted, each as
+                  `namespace/name`.
+                items:
+                  maxLength: 317
+                  type: string
+                maxItems: 6
+                type: array
               problems:
                 description: What needs attention, most urgent first. A good verdict can have problems too.
                 items:
@@ -2128,8 +2140,8 @@ spec:
                       maxLength: 64
                       type: string
                   required:
-                  - reason
                   - message
+                  - reason
                   type: object
                 maxItems: 64
                 type: array

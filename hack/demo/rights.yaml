@@ -73,11 +73,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create]
-  # At start-up the served schema is compared with the expected one.
-  - apiGroups: [apiextensions.k8s.io]
-    resources: [customresourcedefinitions]
-    resourceNames: [fencedlocks.fencedlock.dev, writeboundaries.fencedlock.dev]
-    verbs: [get]
 ---
 # Source: fencedlock/templates/rbac.yaml
 # The operator compares the guard's policies with what it expects, and sees at once when they change. It may not change them.
