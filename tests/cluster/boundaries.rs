@@ -12,7 +12,7 @@ use fencedlock_store::Fence;
 use fencedlock_testkit::eventually;
 use http::Request;
 use kube::{
-    Client, ResourceExt,
+    Client,
     api::{DeleteParams, Patch, PatchParams},
     client::Body,
 };

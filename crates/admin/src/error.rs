@@ -12,7 +12,8 @@ use fencedlock_core::{
 };
 use kube::runtime::wait;
 
-use super::lock::MAX_ATTEMPTS;
+/// The maximum number of attempts to patch a lock when writes conflict.
+pub(super) const MAX_ATTEMPTS: usize = 8;
 
 /// A procedure that could not finish. The message names the object and the next step.
 #[derive(Debug, thiserror::Error)]

@@ -22,10 +22,7 @@ use kube::{
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::error::{AdminError, LockName, Result, StepError};
-
-/// The maximum number of attempts to patch a lock when writes conflict.
-pub(super) const MAX_ATTEMPTS: usize = 8;
+use super::error::{AdminError, LockName, MAX_ATTEMPTS, Result, StepError};
 
 /// The time added to a timeout for a ServiceAccount boundary: 40 s for an unreachable API server, and the
 /// drain of 35 s.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fencedlock_client::{apiserver, lease::acquire::Timing, random::unique_identity};
 use fencedlock_core::{
-    api::{FencedLock, FencedLockStatus, LockClass, Reason},
+    api::{FencedLock, FencedLockStatus, LockClass, Reason, WriteBoundaryStatus},
     epoch::{
         Epoch, EpochFloor, Holder,
         mint::Reservation,
@@ -22,9 +22,9 @@ use serde_json::{Value, json};
 use super::{
     boundary_result::{ExaminationResult, ExaminedBoundary},
     candidate::Candidate,
-    error::{AdminError, Result, StepError},
+    error::{AdminError, MAX_ATTEMPTS, Result, StepError},
     examinations::examine,
-    lock::{FenceWait, LockHandle, MAX_ATTEMPTS, epoch_message},
+    lock::{FenceWait, LockHandle, epoch_message},
     revoke::{floor_patch, revocation_patch},
 };
 
@@ -58,8 +58,8 @@ impl FenceReading {
     fn new(lock: &FencedLock, examined: ExaminedBoundary) -> Option<Self> {
         let boundary = examined.found?;
         let status = boundary.status.as_ref();
-        let awaits_recovery = status.and_then(fencedlock_core::api::WriteBoundaryStatus::reason)
-            == Some(Reason::RecoveryRequired);
+        let awaits_recovery =
+            status.and_then(WriteBoundaryStatus::reason) == Some(Reason::RecoveryRequired);
 
         let fence = boundary
             .status

@@ -15,9 +15,9 @@ use fencedlock_core::{
 use serde_json::{Value, json};
 
 use super::{
-    error::{Result, StepError},
+    error::{MAX_ATTEMPTS, Result, StepError},
     examinations::examine,
-    lock::{FenceWait, LockHandle, MAX_ATTEMPTS, epoch_message},
+    lock::{FenceWait, LockHandle, epoch_message},
 };
 
 /// The margin between the last epoch and the new floor of a lock outside Kubernetes. The owner may reacquire

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use fencedlock_admin::boundary_result::{Conduct, ExaminedBoundary, Rehearsed, boundary_result};
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockStatus, LockClass, Verdict,
+        FencedLock, FencedLockStatus, LockClass, Reason, Verdict,
         conditions::{find, lock as on_lock},
     },
     epoch::Epoch,
@@ -227,9 +227,10 @@ fn lock_problem(status: &FencedLockStatus) -> Option<String> {
         Some(Verdict::Invalid | Verdict::Violated | Verdict::Unenforced | Verdict::Unproven)
     );
 
-    let reason = status.reason.as_deref().filter(|reason| {
-        is_bad && !fencedlock_core::api::Reason::named(reason).is_some_and(is_boundary_reason)
-    })?;
+    let reason = status
+        .reason
+        .as_deref()
+        .filter(|reason| is_bad && !Reason::named(reason).is_some_and(is_boundary_reason))?;
 
     let message = find(&status.conditions, on_lock::COMPLIANT)
         .map_or("", |condition| condition.message.as_str());

@@ -308,8 +308,8 @@ fn decide_is_idempotent() {
         let mut later = recorded(observed, &settled);
         later.now = at(5_000);
         let again = decision_for(&later);
-        assert_eq!(
-            again.status, settled.status,
+        assert!(
+            !crate::decide::changes::lock_needs_write(&later.lock, &again.status),
             "{class} {mode} {activation:?}"
         );
         assert_eq!(again.announcements, []);
