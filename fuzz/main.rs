@@ -2,9 +2,11 @@
 
 #![no_main]
 
+mod properties;
+
 use std::{env, sync::LazyLock};
 
-use fencedlock_fuzz_properties::{TARGETS, Target};
+use properties::{TARGETS, Target};
 
 static TARGET: LazyLock<Target> = LazyLock::new(|| {
     let name = env::var("FUZZ_TARGET").unwrap_or_default();

@@ -41,7 +41,6 @@ const STORES: &[&str] = &[
 
 /// The crates that are no part of the product.
 const FOR_DEVELOPMENT: &[&str] = &[
-    "fencedlock-fuzz-properties",
     "fencedlock-lab",
     "fencedlock-memory",
     "fencedlock-test-servers",

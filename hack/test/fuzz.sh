@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fuzzes our own parsers with libFuzzer: crates/fuzz-properties has their properties. An input that fails is saved in fuzz/inputs, where
+# Fuzzes our own parsers with libFuzzer: fuzz/properties.rs has their properties. An input that fails is saved in fuzz/inputs, where
 # `cargo test --workspace` runs it. Needs a C++ compiler.
 #
 # usage: [FUZZ_SECONDS=600] hack/test/fuzz.sh [TARGET…]      default: every directory in fuzz/inputs

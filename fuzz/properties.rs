@@ -1,4 +1,7 @@
-//! The properties, and their replay on the stored inputs.
+//! The properties that `make fuzz` checks of our own parsers. Each panics if an input violates it.
+//!
+//! This file is also a test of the root package. It runs them on the inputs in `fuzz/inputs`, which are the seeds and
+//! every input that once failed.
 
 use fencedlock_audit::{inventory::settings::parse_duration, manifests::fuzz::splitter};
 use fencedlock_client::lease::redis::Password;
@@ -110,12 +113,12 @@ fn split_options(options: &str) -> Vec<String> {
 mod tests {
     use std::{fs, path::Path};
 
-    use crate::*;
+    use super::*;
 
     #[test]
     fn kept_inputs_satisfy_the_properties() {
         for (name, target) in TARGETS {
-            let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
+            let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
                 .join("fuzz/inputs")
                 .join(name);
             let inputs: Vec<_> = fs::read_dir(directory)
