@@ -9,7 +9,7 @@ use std::io::{self, Write};
 
 use fencedlock_core::api::WriteBoundarySpec;
 use fencedlock_registry::manual_guards;
-use fencedlock_rules::transactions;
+use fencedlock_rules::verdict::transactions;
 use fencedlock_store::{
     ConnectionSource,
     manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, TestGuardRequest},

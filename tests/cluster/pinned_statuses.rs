@@ -11,7 +11,7 @@ use fencedlock_core::api::{FencedLock, Fix, LimitName, Problem, Reason, WriteBou
 use fencedlock_lab::Lab;
 use fencedlock_memory::{Memory, canary::Flaw};
 use fencedlock_operator::{self as operator, Scope, Settings};
-use fencedlock_rules::finding::{Finding, FindingReason, Obstacle};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, Obstacle};
 use fencedlock_store::{
     Backend, Backends, Change, ChangeCallback, Examination, ExamineError, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, RefusedLogins, StoreError, Urgency,

@@ -22,7 +22,7 @@ use kube::{
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::error::{AdminError, LockName, MAX_ATTEMPTS, Result, StepError};
+use super::error::{AdminError, LockName, Result, StepError};
 
 /// The time added to a timeout for a ServiceAccount boundary: 40 s for an unreachable API server, and the
 /// drain of 35 s.

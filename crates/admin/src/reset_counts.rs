@@ -2,7 +2,7 @@
 
 use fencedlock_client::apiserver::RequestError;
 use fencedlock_core::api::WriteBoundary;
-use fencedlock_rules::counts_reset::{COUNTS_RESET_ANNOTATION, CountsReset};
+use fencedlock_rules::observe::counts_reset::{COUNTS_RESET_ANNOTATION, CountsReset};
 use kube::{
     ResourceExt,
     api::{Patch, PatchParams},

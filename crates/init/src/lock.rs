@@ -15,7 +15,7 @@ use fencedlock_core::{
         yaml::parse_value,
     },
 };
-use fencedlock_rules::schema;
+use fencedlock_rules::spec::schema;
 use fencedlock_source::SiteDeclaration;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 

@@ -11,7 +11,7 @@ use fencedlock_core::{
     api::{BoundaryType, FencedLock, WriteBoundary},
     epoch::{Epoch, Holder},
 };
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     Activation, Backend, Backends, Examination, ExamineRequest, Fence, Handover, Observation,
     Owner, QueuedExamination, StoreError, Urgency, admits, proof::run, step, unqueued,

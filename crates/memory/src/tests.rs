@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::api::{Contract, LimitName, WritesPerEpoch};
-use fencedlock_rules::{
+use fencedlock_rules::findings::{
     evidence::BoundaryEvidence,
     finding::{Finding, FindingReason},
 };

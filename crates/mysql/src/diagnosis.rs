@@ -6,9 +6,11 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     SetupFault,
-    finding::{Finding, FindingReason, Findings},
-    spec_changes, typos,
-    typos::KnownNames,
+    findings::finding::{Finding, FindingReason, Findings},
+    spec::{
+        spec_changes,
+        typos::{self, KnownNames},
+    },
 };
 use fencedlock_store::side_effect::SideEffect;
 

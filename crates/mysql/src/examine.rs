@@ -6,7 +6,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     SetupFault,
-    finding::{Finding, FindingReason, Obstacle},
+    findings::finding::{Finding, FindingReason, Obstacle},
 };
 use fencedlock_store::{
     Examination, ExamineError, ExamineRequest, MovedBy, StoreError,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Instant};
 
 use fencedlock_core::api::{BoundaryType, BoundaryVerdict, Fenced, LockClass, OwnerGrant, Verdict};
-use fencedlock_rules::acceptance::{self, ExpiryState};
+use fencedlock_rules::spec::acceptance::{self, ExpiryState};
 use k8s_openapi::jiff::Timestamp;
 use prometheus_client::{
     collector::Collector,

@@ -12,7 +12,7 @@ use fencedlock_core::{
     api::{BoundaryVerdict, FencedLock, Problem, Reason, WriteBoundary},
     util::text::{is_dns_label, is_dns_subdomain, truncate_to_seconds},
 };
-use fencedlock_rules::recorded::Withdrawal;
+use fencedlock_rules::verdict::recorded::Withdrawal;
 use futures::{StreamExt, future::join_all, stream};
 use k8s_openapi::{
     api::{apps::v1::Deployment, core::v1::Namespace},

@@ -2,7 +2,7 @@
 
 use fencedlock_rules::{
     coverage::{GuardId, Permissions, Target, Writable},
-    typos,
+    spec::typos,
 };
 use fencedlock_store::{StoreError, scheduler::Work};
 use tokio::time::Instant;

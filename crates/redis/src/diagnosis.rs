@@ -2,7 +2,7 @@
 //! that the operator may not run.
 
 use fencedlock_core::api::{Fix, LimitName, Problem, Reason};
-use fencedlock_rules::finding::{Finding, FindingReason, Findings};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, Findings};
 use fencedlock_store::{ConnectionSource, StoreError, catalogue::Catalogue};
 use redis::Value;
 

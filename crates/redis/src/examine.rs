@@ -10,7 +10,7 @@ use fencedlock_core::{
     epoch::password_hash,
     util::text::{and_more, shorten},
 };
-use fencedlock_rules::finding::{Finding, FindingReason, Findings};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, Findings};
 use fencedlock_store::{
     Examination, ExamineRequest, Fence, Owner, proof,
     proof::{ClaimForm, GuardScope, ProbeResults, Profile},

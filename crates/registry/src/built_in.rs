@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{FencedLock, Ledger, WriteBoundary};
 use fencedlock_kubernetes::objects;
-use fencedlock_rules::ledger::Counts;
+use fencedlock_rules::conditions::ledger::Counts;
 use fencedlock_store::{
     Backend, Backends, ConnectionSource, PermissionReader, StoreContext, StoreError, Timers,
     access::LoginCache, scheduler::Schedulers,

@@ -10,7 +10,7 @@ use fencedlock_core::{
     api::{FencedLock, Ledger, Problem, Reason, WriteBoundary},
     epoch::{Epoch, EpochFloor},
 };
-use fencedlock_rules::{SetupFault, ledger::Counts};
+use fencedlock_rules::{SetupFault, conditions::ledger::Counts};
 use futures::future::BoxFuture;
 
 use super::{

@@ -1,6 +1,6 @@
 //! The input and the result of [`Backend::diagnose_cluster`](crate::Backend::diagnose_cluster).
 
-use fencedlock_rules::finding::{Finding, Findings};
+use fencedlock_rules::findings::finding::{Finding, Findings};
 
 use crate::error::StoreError;
 

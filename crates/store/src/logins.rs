@@ -6,7 +6,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     conditions::observing::LIST_OR_REVOKE,
-    finding::{Finding, FindingSubject},
+    findings::finding::{Finding, FindingSubject},
 };
 use serde_json::json;
 

@@ -9,7 +9,10 @@ use fencedlock_core::{
     api::{ConnectionSpec, ConnectionTls, Fix, TlsMode},
     util::text::examples,
 };
-use fencedlock_rules::{SetupFault, spec_changes::pointer, typos};
+use fencedlock_rules::{
+    SetupFault,
+    spec::{spec_changes::pointer, typos},
+};
 use k8s_openapi::ByteString;
 
 use super::{error::StoreError, public_roots};

@@ -4,7 +4,7 @@
 //! the backend only reports the effect.
 
 use fencedlock_core::api::{Fix, Reason};
-use fencedlock_rules::finding::{Finding, FindingReason, Obstacle};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, Obstacle};
 use serde_json::json;
 
 /// An effect of a guard beyond counting or refusing writes.

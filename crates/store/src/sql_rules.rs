@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fencedlock_core::api::{Contract, LimitName, ShortDuration, WritesPerEpoch};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 
 use super::{
     backend::ExamineRequest,

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{api::Fix, util::text::examples};
-use fencedlock_rules::finding::{Finding, FindingSubject};
+use fencedlock_rules::findings::finding::{Finding, FindingSubject};
 
 /// A privilege that a role holds directly or through membership.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

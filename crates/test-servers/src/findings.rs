@@ -1,7 +1,7 @@
 //! Selects the findings of one kind, for assertions.
 
 use fencedlock_core::api::Reason;
-use fencedlock_rules::{
+use fencedlock_rules::findings::{
     evidence::BoundaryEvidence,
     finding::{Finding, FindingReason, Findings},
 };

@@ -7,7 +7,7 @@ use fencedlock_audit::assess::read::{AuditItem, BoundaryObject, Declared};
 use fencedlock_catalog::findings::catalogue::PERMISSION_BYPASSES_GUARD;
 use fencedlock_core::api::WriteBoundary;
 use fencedlock_registry::BuiltInBackends;
-use fencedlock_rules::finding::{Finding, FindingSubject};
+use fencedlock_rules::findings::finding::{Finding, FindingSubject};
 use fencedlock_store::{Backends, ClusterDiagnosis, DiagnosisRequest};
 use kube::Client;
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, future, str::FromStr};
 
 use fencedlock_core::api::{WriteBoundarySpec, subject::Subject};
 use fencedlock_operator::preflight;
-use fencedlock_rules::rbac::{RbacPermission, allows};
+use fencedlock_rules::access::rbac::{RbacPermission, allows};
 use http::{Request, Response, StatusCode};
 use k8s_openapi::{
     ByteString,

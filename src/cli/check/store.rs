@@ -9,12 +9,12 @@ use fencedlock_core::api::{BoundaryVerdict, FencedLock, Problem, WriteBoundary};
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_rules::{
     SetupFault,
+    access::shared_writer::SharedWriter,
     coverage::{self, Guard, GuardId},
     problems::{
         predicted::{Namespace, StoreReading, has_database_guard},
         secret_names,
     },
-    shared_writer::SharedWriter,
 };
 use fencedlock_store::{Backends, ClusterDiagnosis, DiagnosisRequest, preview::Preview};
 use kube::ResourceExt;

@@ -9,7 +9,10 @@ use fencedlock_client::apiserver;
 use fencedlock_core::api::{FencedLock, Fix, Problem, Reason, WriteBoundary, named_lock};
 use fencedlock_init::NamespacedName;
 use fencedlock_registry::BuiltInBackends;
-use fencedlock_rules::{problems::predicted::Namespace, schema, spec_changes};
+use fencedlock_rules::{
+    problems::predicted::Namespace,
+    spec::{schema, spec_changes},
+};
 use k8s_openapi::jiff::Timestamp;
 use kube::{
     Api, Client,

@@ -14,7 +14,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     installation::{Installation, Note, guard::AdmissionGuard, heartbeat::status_written_at},
-    trial::Trial,
+    observe::trial::Trial,
 };
 use k8s_openapi::{
     api::{coordination::v1::Lease, events::v1::Event},

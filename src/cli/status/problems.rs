@@ -12,10 +12,9 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     coverage::catch_all,
-    fenced::FencedState,
-    fenced::admits_stale_writes,
-    problems, readiness,
-    readiness::{Readiness, ReadinessInput},
+    observe::readiness::{self, Readiness, ReadinessInput},
+    problems,
+    verdict::fenced::{FencedState, admits_stale_writes},
 };
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;

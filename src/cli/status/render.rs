@@ -13,8 +13,13 @@ use fencedlock_core::{
     util::text::{age, plural, printable, shorten},
 };
 use fencedlock_rules::{
-    fenced, readiness::Readiness, recorded, recorded::Withdrawal, refusals,
-    service_account::excepted_targets,
+    access::service_account::excepted_targets,
+    findings::refusals,
+    observe::readiness::Readiness,
+    verdict::{
+        fenced,
+        recorded::{self, Withdrawal},
+    },
 };
 use k8s_openapi::{
     api::events::v1::Event, apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp,

@@ -5,8 +5,8 @@ use fencedlock_core::{
     util::text::age,
 };
 use fencedlock_rules::{
-    fenced,
     problems::{LOCK_BOUNDS, bounded, holder_name},
+    verdict::fenced,
 };
 use k8s_openapi::jiff::Timestamp;
 use kube::{ResourceExt, api::DynamicObject};

@@ -9,7 +9,7 @@ use fencedlock_core::{
     api::{Fix, Problem},
     util::text::{printable, shell_quoted},
 };
-use fencedlock_rules::{
+use fencedlock_rules::spec::{
     spec_changes::{difference, extend},
     typos,
 };
@@ -442,7 +442,7 @@ fn helm_values(entries: &[Entry<'_>]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use fencedlock_core::api::REASON_TO_WRITE;
-    use fencedlock_rules::acceptance::EXPIRY_TO_WRITE;
+    use fencedlock_rules::spec::acceptance::EXPIRY_TO_WRITE;
     use std::process::Command;
 
     use super::*;

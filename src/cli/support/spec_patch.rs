@@ -4,7 +4,7 @@ use fencedlock_core::{
     api::{Fix, REASON_TO_WRITE, WriteBoundary, WriteBoundarySpec},
     util::text::{shorten, truncate_to_seconds, yaml_quoted},
 };
-use fencedlock_rules::{
+use fencedlock_rules::spec::{
     acceptance::{ExpiryState, WARNING_PERIOD, expiry_state},
     spec_changes,
 };

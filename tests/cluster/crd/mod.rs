@@ -18,7 +18,7 @@ use fencedlock_core::api::{
     crd::{RULES, Rule},
 };
 use fencedlock_lab::Lab;
-use fencedlock_rules::schema;
+use fencedlock_rules::spec::schema;
 use fencedlock_testkit::tools::minor;
 use kube::Client;
 use serde_json::{Value, json};

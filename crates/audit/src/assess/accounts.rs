@@ -12,9 +12,8 @@ use fencedlock_catalog::{
 };
 use fencedlock_core::api::{LimitName, Reason, WriteBoundarySpec};
 use fencedlock_rules::{
-    boundary::{BoundaryEvaluation, with_predicted_limits},
-    rbac::account_limits,
-    service_account,
+    access::{rbac::account_limits, service_account},
+    verdict::boundary::{BoundaryEvaluation, with_predicted_limits},
 };
 use k8s_openapi::jiff::Timestamp;
 

@@ -5,7 +5,7 @@ use fencedlock_catalog::findings::{
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
 use fencedlock_core::api::{LockClass, Problem};
-use fencedlock_rules::{fenced::Fencing, lock::LockEvaluation};
+use fencedlock_rules::verdict::{fenced::Fencing, lock::LockEvaluation};
 use fencedlock_source::{LockSite, SourceLocks};
 
 use super::{

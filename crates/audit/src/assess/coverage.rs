@@ -4,8 +4,8 @@ use std::{cell::LazyCell, collections::HashMap};
 
 use fencedlock_core::api::{Coverage, WriteBoundarySpec};
 use fencedlock_rules::{
+    access::service_account,
     coverage::{Guard, GuardId, declared_ids, evaluate, qualified_resource, rbac},
-    service_account,
 };
 
 use super::accounts::{Boundaries, ByName, FencedAccounts, Locks, qualified};

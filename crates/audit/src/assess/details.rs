@@ -10,7 +10,7 @@ use fencedlock_core::{
     },
     epoch::Epoch,
 };
-use fencedlock_rules::lock::{BoundaryLookup, RequiredBoundary};
+use fencedlock_rules::verdict::lock::{BoundaryLookup, RequiredBoundary};
 use k8s_openapi::jiff::Timestamp;
 
 use super::lookup::{DeclarationIndex, LookupKey};

@@ -8,15 +8,18 @@ use std::{
 use fencedlock_catalog::findings::Severity;
 use fencedlock_core::api::{Coverage, WriteBoundarySpec, WriteBoundaryStatus, kinds::is_built_in};
 use fencedlock_rules::{
-    boundary, evidence,
-    evidence::{Evidence, LockState},
-    fenced,
-    fenced::BoundaryFencing,
-    finding::Finding,
-    lock::{BoundaryLookup, PresentBoundary, RequiredBoundary},
-    recorded_findings,
-    schema::FieldError,
-    transactions,
+    findings::{
+        evidence::{self, Evidence, LockState},
+        finding::Finding,
+        recorded_findings,
+    },
+    spec::schema::FieldError,
+    verdict::{
+        boundary,
+        fenced::{self, BoundaryFencing},
+        lock::{BoundaryLookup, PresentBoundary, RequiredBoundary},
+        transactions,
+    },
 };
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 

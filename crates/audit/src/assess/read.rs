@@ -20,7 +20,10 @@ use fencedlock_core::{
     },
     util::text::{is_dns_label, is_dns_subdomain, shorten},
 };
-use fencedlock_rules::{installation::heartbeat::status_written_at, schema, schema::FieldError};
+use fencedlock_rules::{
+    installation::heartbeat::status_written_at,
+    spec::schema::{self, FieldError},
+};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry, jiff::Timestamp};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;

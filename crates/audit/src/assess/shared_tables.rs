@@ -2,7 +2,7 @@
 
 use fencedlock_catalog::findings::{AuditFinding, catalogue};
 use fencedlock_core::api::{BoundaryVerdict, FencedLockSpec, LimitName, Reason, WriteBoundarySpec};
-use fencedlock_rules::{
+use fencedlock_rules::verdict::{
     boundary::{BoundaryEvaluation, with_predicted_limits},
     transactions,
 };

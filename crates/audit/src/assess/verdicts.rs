@@ -9,7 +9,14 @@ use fencedlock_core::api::{
     FencedLockStatus, LockClass, OwnerGrant, Reason, Verdict,
     conditions::{self, Truth, find},
 };
-use fencedlock_rules::{evidence::LockState, fenced, fenced::Fencing, lock::OwnerUnique, recorded};
+use fencedlock_rules::{
+    findings::evidence::LockState,
+    verdict::{
+        fenced::{self, Fencing},
+        lock::OwnerUnique,
+        recorded,
+    },
+};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
@@ -98,7 +105,7 @@ pub(super) fn assess_lock(
     let regression = status.and_then(epoch_regression);
     let blocked = status.and_then(blocked_grant);
 
-    let facts = fencedlock_rules::lock::LockVerdictInput {
+    let facts = fencedlock_rules::verdict::lock::LockVerdictInput {
         class: spec.class,
         external_token: spec.compared_token(specs.iter().map(|(_, spec)| *spec)),
         contract: spec.contract,
@@ -114,7 +121,7 @@ pub(super) fn assess_lock(
             .as_ref()
             .map(|(reason, message)| (*reason, message.as_str())),
     };
-    let mut evaluation = fencedlock_rules::lock::evaluate(&facts);
+    let mut evaluation = fencedlock_rules::verdict::lock::evaluate(&facts);
 
     let fencing = options.is_cluster.then(|| {
         let computed = fenced::evaluate(&facts, |boundary| {
@@ -244,8 +251,10 @@ fn downgrade_finding(
     })
 }
 
-fn invalid_verdict(declared: &Declared<LockObject>) -> fencedlock_rules::lock::LockEvaluation {
-    fencedlock_rules::lock::LockEvaluation {
+fn invalid_verdict(
+    declared: &Declared<LockObject>,
+) -> fencedlock_rules::verdict::lock::LockEvaluation {
+    fencedlock_rules::verdict::lock::LockEvaluation {
         verdict: Verdict::Invalid,
         reason: Reason::FieldInvalid,
         message: first_error(declared),
@@ -317,7 +326,7 @@ fn blocked_grant(status: &FencedLockStatus) -> Option<(Reason, String)> {
 /// evidence, but its status may be stale.
 fn compare_with_status(
     lock: &LockObject,
-    evaluation: &mut fencedlock_rules::lock::LockEvaluation,
+    evaluation: &mut fencedlock_rules::verdict::lock::LockEvaluation,
 ) -> Option<AuditFinding> {
     let differs = |message: String| Some(catalogue::STATUS_DIFFERS.finds("", message));
     let Some((status, recorded)) = lock

@@ -1,7 +1,7 @@
 //! Loads and validates the WriteBoundaries in a manifest file.
 
 use fencedlock_core::api::{GROUP, WriteBoundary};
-use fencedlock_rules::schema;
+use fencedlock_rules::spec::schema;
 use serde_json::Value;
 
 use super::{

@@ -5,7 +5,7 @@ use fencedlock_core::{
     api::{Fix, Problem},
     util::text::age,
 };
-use fencedlock_rules::typos;
+use fencedlock_rules::spec::typos;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 

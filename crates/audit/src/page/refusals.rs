@@ -7,7 +7,7 @@ use fencedlock_core::{
     epoch::Epoch,
     util::text::age,
 };
-use fencedlock_rules::refusals::history;
+use fencedlock_rules::findings::refusals::history;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 

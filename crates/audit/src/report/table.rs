@@ -12,7 +12,7 @@ use fencedlock_core::{
     api::Verdict,
     util::text::{and_more, plural, printable},
 };
-use fencedlock_rules::fenced::Fencing;
+use fencedlock_rules::verdict::fenced::Fencing;
 
 use super::{
     columns::{self, Column, wrap},

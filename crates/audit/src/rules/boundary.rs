@@ -10,9 +10,9 @@ use fencedlock_core::api::{
     BoundaryType, BoundaryVerdict, PostgresBoundary, WriteBoundarySpec, WritesPerEpoch,
 };
 use fencedlock_rules::{
-    acceptance, boundary, placeholders,
-    schema::FieldError,
-    statement::{mistakes, mistakes::Mistake},
+    spec::{acceptance, placeholders, schema::FieldError},
+    statement::mistakes::{self, Mistake},
+    verdict::boundary,
 };
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::Value;

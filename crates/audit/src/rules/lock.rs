@@ -14,8 +14,8 @@ use fencedlock_core::api::{
     WriteBoundarySpec,
 };
 use fencedlock_rules::{
-    lock::{BoundaryLookup, LockEvaluation, RequiredBoundary},
-    schema::FieldError,
+    spec::schema::FieldError,
+    verdict::lock::{BoundaryLookup, LockEvaluation, RequiredBoundary},
 };
 use serde_json::Value;
 
@@ -210,9 +210,9 @@ fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Op
     let name = required.name.as_str();
     let evaluation = match &required.found {
         BoundaryLookup::Missing | BoundaryLookup::OtherLock(_) => {
-            return fencedlock_rules::lock::missing_boundary_message(std::slice::from_ref(
-                required,
-            ))
+            return fencedlock_rules::verdict::lock::missing_boundary_message(
+                std::slice::from_ref(required),
+            )
             .map(|message| rule::BOUNDARY_MISSING.finds(name, message));
         }
         BoundaryLookup::Malformed(explanation) => {
@@ -271,7 +271,7 @@ fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
         .spec
         .compared_token(lock.specs.iter().map(|(_, spec)| *spec));
 
-    let mut message = fencedlock_rules::lock::unordered_token_message(token)?;
+    let mut message = fencedlock_rules::verdict::lock::unordered_token_message(token)?;
     if lock.specs.is_empty() {
         message.push_str(". A boundary of type External needs no ordered token");
     }
@@ -290,7 +290,7 @@ fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let weak = lock.specs.iter().filter_map(|(name, spec)| {
         let explanation = if spec.is_conditional() {
             "only the new owner's first write raises the fence of a conditional update"
-        } else if fencedlock_rules::service_account::gives_contract(spec)
+        } else if fencedlock_rules::access::service_account::gives_contract(spec)
             && spec.pod_identity().is_some_and(|identity| identity.reacquire == Reacquire::Allow)
         {
             "reacquire: Allow admits a process that owned the lock before, including its in-flight requests"

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, io, path::Path, sync::Arc};
 
 use fencedlock_catalog::findings::{Severity, catalogue};
 use fencedlock_core::{api::ShortDuration, util::text::is_dns_label};
-use fencedlock_rules::acceptance::WARNING_PERIOD;
+use fencedlock_rules::spec::acceptance::WARNING_PERIOD;
 use fencedlock_source::{Patterns, Wrapper};
 use k8s_openapi::jiff::SignedDuration;
 use serde::Deserialize;

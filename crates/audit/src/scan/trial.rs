@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use fencedlock_catalog::systems::catalog;
 use fencedlock_client::apiserver;
 use fencedlock_core::api::{FencedLock, ServiceAccountBoundary, WriteBoundary};
-use fencedlock_rules::trial::{ContainerLog, PodLog, Trial};
+use fencedlock_rules::observe::trial::{ContainerLog, PodLog, Trial};
 use futures::future::{join_all, try_join_all};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::{Api, Client, ResourceExt, api::LogParams};

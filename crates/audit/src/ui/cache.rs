@@ -21,7 +21,7 @@ use fencedlock_core::{
     api::{FencedLock, WriteBoundary},
     util::text::truncate_to_seconds,
 };
-use fencedlock_rules::{acceptance::WARNING_PERIOD, installation::Installation};
+use fencedlock_rules::{installation::Installation, spec::acceptance::WARNING_PERIOD};
 use futures::StreamExt;
 use indicatif::ProgressBar;
 use k8s_openapi::jiff::Timestamp;

@@ -20,7 +20,7 @@ use fencedlock_core::{
         text::{age, format_micros, shorten},
     },
 };
-use fencedlock_rules::lock::is_boundary_reason;
+use fencedlock_rules::verdict::lock::is_boundary_reason;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;

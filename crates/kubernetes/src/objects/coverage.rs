@@ -9,9 +9,8 @@ use fencedlock_core::{
     util::text::shorten,
 };
 use fencedlock_rules::{
-    coverage,
-    coverage::{GuardId, Permissions, Writable},
-    rbac::RbacPermission,
+    access::rbac::RbacPermission,
+    coverage::{self, GuardId, Permissions, Writable},
 };
 use fencedlock_store::StoreError;
 use k8s_openapi::api::core::v1::Pod;

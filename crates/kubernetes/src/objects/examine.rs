@@ -9,8 +9,8 @@ use fencedlock_core::api::{
     subject::parse_service_account,
 };
 use fencedlock_rules::{
-    finding::{Finding, FindingReason, Findings, Obstacle},
-    rbac::RbacPermission,
+    access::rbac::RbacPermission,
+    findings::finding::{Finding, FindingReason, Findings, Obstacle},
 };
 use fencedlock_store::{
     ClusterDiagnosis, DiagnosisRequest, Examination, ExamineRequest, OperatorIdentity, StoreError,

@@ -1,7 +1,7 @@
 //! Runs those steps of a proof that only read, for a boundary that is not applied yet.
 
 use fencedlock_core::api::{GuardMode, subject::parse_service_account};
-use fencedlock_rules::finding::{Finding, FindingReason, Findings, Obstacle};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, Findings, Obstacle};
 use fencedlock_store::{ClusterDiagnosis, DiagnosisRequest, proof::default_limit};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::Api;

@@ -4,7 +4,7 @@
 use fencedlock_core::api::{
     Contract, GuardMode, InFlight, Reacquire, Reason, Refuse, WritesPerEpoch,
 };
-use fencedlock_rules::finding::{self, Finding, FindingReason, Findings};
+use fencedlock_rules::findings::finding::{self, Finding, FindingReason, Findings};
 use fencedlock_store::{
     Examination, ExamineError, ExamineRequest,
     proof::{

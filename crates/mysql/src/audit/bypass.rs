@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::api::{Fix, LimitName, MySqlBoundary, REASON_TO_WRITE};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     RefusedLogins,
     change_detector::fingerprint,

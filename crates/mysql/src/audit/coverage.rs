@@ -8,7 +8,7 @@ use std::{
 use fencedlock_core::api::MySqlBoundary;
 use fencedlock_rules::{
     coverage::{GuardId, GuardPlan, Permissions, Target, Writable},
-    typos,
+    spec::typos,
 };
 use fencedlock_store::{change_detector::fingerprint, recent::RecentReads, scheduler::Work};
 use tokio::time::Instant;

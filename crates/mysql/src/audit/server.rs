@@ -1,6 +1,6 @@
 //! Finds the bypasses that follow from the server's settings and use. Proofs and polls both call it.
 
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 
 use crate::{
     connection::{error::Result, server::Server, session::Session},

@@ -12,7 +12,9 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::{
-    conditions::ActivationState, evidence::LockState, owner, owner::PodRequirements,
+    conditions::ActivationState,
+    findings::evidence::LockState,
+    verdict::owner::{self, PodRequirements},
 };
 use fencedlock_store::Owner;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};

@@ -13,10 +13,12 @@ use fencedlock_core::{
     util::text::{shorten, truncate_to_seconds},
 };
 use fencedlock_rules::{
-    acceptance,
     conditions::{health, orphans},
-    evidence::{Evidence, LockState},
-    refusals::lockout,
+    findings::{
+        evidence::{Evidence, LockState},
+        refusals::lockout,
+    },
+    spec::acceptance,
 };
 use fencedlock_store::{Owner, fence};
 use k8s_openapi::{
@@ -65,7 +67,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>, problems: &ProblemFacts) -
         ..
     } = observed;
 
-    let facts = fencedlock_rules::boundary::BoundaryVerdictInput {
+    let facts = fencedlock_rules::verdict::boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
         field_errors: &observed.field_errors,
         target_shared: None,
@@ -73,7 +75,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>, problems: &ProblemFacts) -
         evidence: &observed.evidence,
         now: *now,
     };
-    let evaluation = fencedlock_rules::boundary::evaluate(&facts);
+    let evaluation = fencedlock_rules::verdict::boundary::evaluate(&facts);
 
     let owner = owner(observed.lock, |_| observed.is_activated)
         .map(|owner| (owner.epoch, owner.holder().to_owned()));
@@ -100,7 +102,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>, problems: &ProblemFacts) -
     };
 
     let acceptance_changes_at = accepted(boundary, *now).and_then(|(_, _, until)| until);
-    let guard_proven_until = fencedlock_rules::boundary::guard_proven_until(&facts);
+    let guard_proven_until = fencedlock_rules::verdict::boundary::guard_proven_until(&facts);
     BoundaryDecision {
         newly_refused,
         lock_events,
@@ -255,7 +257,7 @@ fn limits(
 fn next_status(
     observed: &BoundarySnapshot<'_>,
     facts: &ProblemFacts,
-    evaluation: &fencedlock_rules::boundary::BoundaryEvaluation,
+    evaluation: &fencedlock_rules::verdict::boundary::BoundaryEvaluation,
     fence: Option<Fence>,
     refusals: Refusals,
 ) -> WriteBoundaryStatus {
@@ -342,7 +344,7 @@ fn next_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
 fn next_conditions(
     observed: &BoundarySnapshot<'_>,
     before: &WriteBoundaryStatus,
-    evaluation: &fencedlock_rules::boundary::BoundaryEvaluation,
+    evaluation: &fencedlock_rules::verdict::boundary::BoundaryEvaluation,
 ) -> Vec<Condition> {
     let BoundarySnapshot {
         boundary,

@@ -8,8 +8,8 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     conditions::health::StoreHealth,
-    evidence::{Evidence, LockState},
-    schema::FieldError,
+    findings::evidence::{Evidence, LockState},
+    spec::schema::FieldError,
 };
 use fencedlock_store::Examination;
 use k8s_openapi::jiff::Timestamp;

@@ -10,7 +10,7 @@ use fencedlock_core::{
     },
     epoch::recover,
 };
-use fencedlock_rules::counts_reset::CountsReset;
+use fencedlock_rules::observe::counts_reset::CountsReset;
 
 /// Whether `next` differs from the lock's status in more than its lazy fields.
 pub(crate) fn lock_needs_write(lock: &FencedLock, next: &FencedLockStatus) -> bool {
@@ -89,7 +89,7 @@ fn undated(problems: &[Problem]) -> Vec<Problem> {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_rules::counts_reset::COUNTS_RESET_ANNOTATION;
+    use fencedlock_rules::observe::counts_reset::COUNTS_RESET_ANNOTATION;
     use serde_json::{Value, json};
 
     use super::*;

@@ -6,7 +6,7 @@ use fencedlock_core::{
     api::{FencedLock, Proof, ProofSchedule, WriteBoundaryStatus},
     epoch::recorded::GrantState,
 };
-use fencedlock_rules::evidence::LockState;
+use fencedlock_rules::findings::evidence::LockState;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::{

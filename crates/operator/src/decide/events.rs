@@ -16,7 +16,9 @@ use fencedlock_core::{
     },
     util::text::shorten,
 };
-use fencedlock_rules::{conditions::orphans, evidence::BoundaryEvidence, lock::OwnerUnique};
+use fencedlock_rules::{
+    conditions::orphans, findings::evidence::BoundaryEvidence, verdict::lock::OwnerUnique,
+};
 use fencedlock_store::terminations::Terminated;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 

@@ -15,7 +15,7 @@ use fencedlock_core::{
     },
     util::text::{and_more, shorten},
 };
-use fencedlock_rules::{
+use fencedlock_rules::findings::{
     evidence::BoundaryEvidence,
     finding::{Finding, FindingReason, Obstacle},
     recorded_findings,

@@ -7,7 +7,7 @@ use fencedlock_core::{
     },
     util::text::with_sentence,
 };
-use fencedlock_rules::{evidence::LockState, problems::predicted::has_database_guard};
+use fencedlock_rules::{findings::evidence::LockState, problems::predicted::has_database_guard};
 
 /// Returns the reason to leave the boundary's store untouched, if any. `older_lock` is the lock that gets the
 /// epochs of a shared Lease.

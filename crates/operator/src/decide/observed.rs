@@ -15,8 +15,10 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::{
-    conditions::ActivationState, evidence::Evidence, lock::UnreadBoundaries, owner::PodRead,
-    schema::FieldError,
+    conditions::ActivationState,
+    findings::evidence::Evidence,
+    spec::schema::FieldError,
+    verdict::{lock::UnreadBoundaries, owner::PodRead},
 };
 use k8s_openapi::jiff::Timestamp;
 

@@ -2,7 +2,7 @@
 //! and the operator activates no new one (docs/development/design.md, Recovery).
 
 use fencedlock_core::{api::BoundaryType, util::text::and_more};
-use fencedlock_rules::finding::{Finding, FindingReason, FindingSubject};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, FindingSubject};
 use fencedlock_store::proof::OtherGuard;
 
 use crate::objects::key::ObjectKey;
@@ -40,7 +40,7 @@ pub(crate) fn orphan(guard: &OtherGuard, type_: BoundaryType) -> Option<Finding>
 #[cfg(test)]
 mod tests {
     use fencedlock_core::api::conditions::MAX_MESSAGE;
-    use fencedlock_rules::{conditions::orphans::note, finding::Findings};
+    use fencedlock_rules::{conditions::orphans::note, findings::finding::Findings};
 
     use super::*;
 

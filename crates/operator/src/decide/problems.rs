@@ -5,15 +5,14 @@ use fencedlock_core::{
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::{
-    boundary::BoundaryEvaluation,
+    access::shared_writer::SharedWriter,
     coverage::Gaps,
-    problems,
+    findings::refusals,
     problems::{
-        BOUNDARY_BOUNDS, BoundaryFindings, BoundaryResults, Checks,
+        self, BOUNDARY_BOUNDS, BoundaryFindings, BoundaryResults, Checks,
         predicted::{StoreReading, note_unchecked_store},
     },
-    refusals,
-    shared_writer::SharedWriter,
+    verdict::boundary::BoundaryEvaluation,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 

@@ -7,7 +7,7 @@ use fencedlock_core::{
     epoch::Epoch,
     util::text::{shorten, truncate_to_seconds},
 };
-use fencedlock_rules::refusals::{describe, record};
+use fencedlock_rules::findings::refusals::{describe, record};
 use fencedlock_store::proof::examination::RefusalDetail;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;

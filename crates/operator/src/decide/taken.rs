@@ -5,12 +5,11 @@ use fencedlock_core::{
     epoch::Epoch,
 };
 use fencedlock_rules::{
-    conditions,
     conditions::{
-        ExternalOwnerFacts, ExternalOwnership,
+        self, ExternalOwnerFacts, ExternalOwnership,
         keyed::{KeyedBoundary, KeyedFacts, keyed_ownership},
     },
-    evidence::Evidence,
+    findings::evidence::Evidence,
 };
 use kube::ResourceExt;
 

@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use fencedlock_core::api::{BoundaryType, FencedLock, WriteBoundary};
 use fencedlock_rules::{
-    conditions::ActivationState, evidence::Evidence, lock::UnreadBoundaries, transactions,
+    conditions::ActivationState,
+    findings::evidence::Evidence,
+    verdict::{lock::UnreadBoundaries, transactions},
 };
 use fencedlock_store::{Owner, fence::owner};
 use k8s_openapi::jiff::Timestamp;

@@ -3,10 +3,12 @@
 use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::{
     conditions::health::StoreHealth,
-    evidence::{BoundaryEvidence, Evidence, LockState},
-    finding::{Finding, FindingReason},
-    schema::FieldError,
-    transactions,
+    findings::{
+        evidence::{BoundaryEvidence, Evidence, LockState},
+        finding::{Finding, FindingReason},
+    },
+    spec::schema::FieldError,
+    verdict::transactions,
 };
 use fencedlock_store::{Activation, Examination, Owner, fence};
 use k8s_openapi::jiff::Timestamp;

@@ -4,7 +4,7 @@ use fencedlock_core::api::{
     GuardMode, Ledger, Reason, WriteBoundary,
     conditions::{ConditionDraft, boundary as on_boundary, find},
 };
-use fencedlock_rules::ledger::{LedgerFacts, LedgerState, reconciled};
+use fencedlock_rules::conditions::ledger::{LedgerFacts, LedgerState, reconciled};
 
 use crate::{
     objects::key::{ObjectKey, key_of},

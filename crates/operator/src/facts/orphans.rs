@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use fencedlock_core::api::BoundaryType;
-use fencedlock_rules::{finding::Finding, installation::record::Missing};
+use fencedlock_rules::{findings::finding::Finding, installation::record::Missing};
 use fencedlock_store::proof::OtherGuard;
 
 use crate::{

@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{FencedLock, FencedLockStatus, Identity},
     epoch::{Holder, grant::LeaseRead, pod::PodView},
 };
-use fencedlock_rules::owner::PodRead;
+use fencedlock_rules::verdict::owner::PodRead;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
     Api, ResourceExt,

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use fencedlock_core::api::{Problem, Reason, WriteBoundary};
 use fencedlock_rules::{
-    SetupFault, evidence::LockState, problems, problems::predicted::StoreReading,
-    shared_writer::SharedWriter,
+    SetupFault,
+    access::shared_writer::SharedWriter,
+    findings::evidence::LockState,
+    problems::{self, predicted::StoreReading},
 };
 use fencedlock_store::OperatorIdentity;
 

@@ -3,8 +3,8 @@
 use fencedlock_catalog::systems::{external_effects, unknown_effects};
 use fencedlock_core::api::{BoundaryType, Coverage, LimitName, WriteBoundary, WriteBoundaryStatus};
 use fencedlock_rules::{
-    evidence::BoundaryEvidence, finding::Finding, service_account,
-    service_account::DELEGATED_EFFECTS,
+    access::service_account::{self, DELEGATED_EFFECTS},
+    findings::{evidence::BoundaryEvidence, finding::Finding},
 };
 
 use crate::{objects::key::key_of, shard::Shard};

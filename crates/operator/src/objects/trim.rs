@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use fencedlock_core::api::{DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION};
-use fencedlock_rules::counts_reset::COUNTS_RESET_ANNOTATION;
+use fencedlock_rules::observe::counts_reset::COUNTS_RESET_ANNOTATION;
 use futures::TryStreamExt;
 use http::Request;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

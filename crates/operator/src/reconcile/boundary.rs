@@ -10,7 +10,7 @@ use fencedlock_core::api::{
 use fencedlock_rules::{
     coverage::{Guard, GuardId, declared_ids},
     problems::{BOUNDARY_BOUNDS, bounded},
-    schema,
+    spec::schema,
 };
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;

@@ -18,7 +18,8 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     conditions::{ActivationState, malformed_lock},
-    problems, schema,
+    problems,
+    spec::schema,
 };
 use fencedlock_store::fence;
 use k8s_openapi::jiff::Timestamp;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use fencedlock_core::epoch::Epoch;
-use fencedlock_rules::schema::FieldError;
+use fencedlock_rules::spec::schema::FieldError;
 use kube::{Resource, ResourceExt};
 use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};

@@ -5,11 +5,12 @@ use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::{Coverage, LimitName, ProofSchedule, Reason, WriteBoundary};
 use fencedlock_rules::{
-    coverage,
-    coverage::{Gaps, Permissions, Writable},
-    evidence::BoundaryEvidence,
-    finding::{Finding, FindingReason},
-    recorded_findings,
+    coverage::{self, Gaps, Permissions, Writable},
+    findings::{
+        evidence::BoundaryEvidence,
+        finding::{Finding, FindingReason},
+        recorded_findings,
+    },
 };
 use fencedlock_store::{PermissionReader, StoreError, proof::default_limit, weak_map::WeakMap};
 use futures::future::BoxFuture;

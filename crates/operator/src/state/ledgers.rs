@@ -1,10 +1,10 @@
 //! Reads the ledgers of external receivers in the background, on each boundary's schedule.
-//! [`fencedlock_rules::ledger`] evaluates the results.
+//! [`fencedlock_rules::conditions::ledger`] evaluates the results.
 
 use std::time::Duration;
 
 use fencedlock_core::api::{Reason, WriteBoundary};
-use fencedlock_rules::ledger::{Counts, LedgerState, is_fenced};
+use fencedlock_rules::conditions::ledger::{Counts, LedgerState, is_fenced};
 use fencedlock_store::StoreError;
 use futures::future::BoxFuture;
 use tokio::time::Instant;

@@ -2,7 +2,10 @@
 //! reconcile.
 
 use fencedlock_core::api::{FencedLock, WriteBoundary};
-use fencedlock_rules::{schema, schema::FieldError, transactions};
+use fencedlock_rules::{
+    spec::schema::{self, FieldError},
+    verdict::transactions,
+};
 use kube::Resource;
 use serde::Serialize;
 use serde_json::Value;

@@ -2,7 +2,7 @@
 //! writes that do not fire the guard. `exemptions` evaluates them.
 
 use fencedlock_core::{api::PostgresBoundary, util::sql::render};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     ExamineError, StoreError,
     write_access::{IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},

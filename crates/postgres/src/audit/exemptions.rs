@@ -6,7 +6,7 @@ use fencedlock_core::{
     api::{Fix, PostgresBoundary, Problem, REASON_TO_WRITE, Reason},
     util::text::{and_more, examples, plural},
 };
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{StoreError, write_access, write_access::WriteAccess};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 //! and a writer that owns a table can disable its guard.
 
 use fencedlock_core::util::sql::render;
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::StoreError;
 use postgres_protocol::escape::escape_literal;
 use tokio_postgres::{Row, types::Oid};

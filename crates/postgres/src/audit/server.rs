@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use fencedlock_core::{api::LimitName, util::digest::hash};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     Replication, StoreError,
     log_position::{LogPosition, LogRanges, Origin},

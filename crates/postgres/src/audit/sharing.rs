@@ -2,7 +2,7 @@
 //! table is listed. Such a role is a limit that can be accepted, not a bypass: many applications have only one role.
 
 use fencedlock_core::api::{LimitName, PostgresBoundary};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     StoreError, sql_rules,
     write_access::{IndirectWrite, RolePrivilege, WriteAccess},

@@ -2,7 +2,7 @@
 //! evaluates them.
 
 use fencedlock_core::api::LimitName;
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{Replication, StoreError, replication::ConnectedStandby};
 
 use crate::Session;

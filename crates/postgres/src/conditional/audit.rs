@@ -2,9 +2,8 @@
 
 use fencedlock_core::api::{ConditionalUpdate, LimitName, WritesPerEpoch};
 use fencedlock_rules::{
-    finding::{Finding, FindingReason, Findings},
-    statement,
-    statement::Statement,
+    findings::finding::{Finding, FindingReason, Findings},
+    statement::{self, Statement},
 };
 use fencedlock_store::{StoreError, proof::limit_detail};
 use futures::{FutureExt, future::BoxFuture};

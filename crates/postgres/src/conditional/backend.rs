@@ -7,11 +7,9 @@ use fencedlock_core::api::{
 };
 use fencedlock_rules::{
     SetupFault,
-    finding::{Finding, FindingReason, Obstacle},
-    statement,
-    statement::Statement,
-    typos,
-    typos::KnownNames,
+    findings::finding::{Finding, FindingReason, Obstacle},
+    spec::typos::{self, KnownNames},
+    statement::{self, Statement},
 };
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,

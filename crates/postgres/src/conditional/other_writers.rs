@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::api::PostgresBoundary;
-use fencedlock_rules::{finding::Finding, statement::Statement};
+use fencedlock_rules::{findings::finding::Finding, statement::Statement};
 use fencedlock_store::{
     StoreError,
     write_access::{IndirectWrite, RolePrivilege},

@@ -5,7 +5,7 @@ use fencedlock_core::{
     api::GuardMode,
     epoch::{Epoch, Holder},
 };
-use fencedlock_rules::evidence::BoundaryEvidence;
+use fencedlock_rules::findings::evidence::BoundaryEvidence;
 use fencedlock_store::{Fence, StoreError};
 use k8s_openapi::jiff::Timestamp;
 use tokio_postgres::types::Oid;

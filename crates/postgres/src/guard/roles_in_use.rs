@@ -4,7 +4,7 @@
 //! database, so it outlasts the session and the operator.
 
 use fencedlock_core::api::{LimitName, PostgresBoundary};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::StoreError;
 
 use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTemplate};

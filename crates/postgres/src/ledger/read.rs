@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use fencedlock_client::ledger::{LedgerLocation, client::Effect};
 use fencedlock_core::api::WriteBoundary;
-use fencedlock_rules::ledger::{Counts, unknown_after};
+use fencedlock_rules::conditions::ledger::{Counts, unknown_after};
 use fencedlock_store::{
     ConnectionSource, Connector, StoreError,
     scheduler::{Schedulers, Work},

@@ -1,7 +1,7 @@
 //! Audits the privileges around a managed guard, for proofs and polls.
 
 use fencedlock_core::api::{GuardMode, PostgresBoundary};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{RefusedLogins, StoreError};
 use futures::{FutureExt, future::BoxFuture};
 

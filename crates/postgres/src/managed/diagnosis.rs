@@ -2,9 +2,11 @@
 
 use fencedlock_core::api::{Problem, Reason};
 use fencedlock_rules::{
-    finding::{Finding, FindingReason, Findings},
-    spec_changes, typos,
-    typos::KnownNames,
+    findings::finding::{Finding, FindingReason, Findings},
+    spec::{
+        spec_changes,
+        typos::{self, KnownNames},
+    },
 };
 use fencedlock_store::{
     MovedBy, StoreError, replication::ReplicationLog, scheduler::Work, side_effect::SideEffect,

@@ -6,7 +6,7 @@ use fencedlock_core::{
     epoch::{Epoch, EpochFloor},
     util::text::examples,
 };
-use fencedlock_rules::{SetupFault, finding::FindingReason};
+use fencedlock_rules::{SetupFault, findings::finding::FindingReason};
 use fencedlock_store::{
     Activation, Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
     proof::{Outcome, Probe, ProbeResults},

@@ -4,7 +4,7 @@ use fencedlock_core::{
     api::{GuardMode, Reason},
     epoch::EpochFloor,
 };
-use fencedlock_rules::finding::{Finding, FindingReason, Obstacle};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, Obstacle};
 use fencedlock_store::{Examination, ExamineError, StoreError, sql_rules};
 use tokio::time::Instant;
 

@@ -12,7 +12,7 @@ use fencedlock_postgres::{
     ledger::read::{LedgerReader, OperationFilter as Operations},
     trigger,
 };
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     Activation, Backend, Change, ConnectionSource, Examination, ExamineRequest, MovedBy, Recovery,
 };

@@ -6,7 +6,7 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_postgres::{BoundaryRef, Conditional};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     ConnectionSource, Examination, ExamineRequest, Owner,
     proof::{Outcome, Probe, ProbeFailure, conclude},

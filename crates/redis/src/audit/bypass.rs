@@ -6,7 +6,7 @@ use fencedlock_core::{
     api::{Fix, LimitName},
     util::text::{examples, shorten},
 };
-use fencedlock_rules::finding::{Finding, FindingSubject};
+use fencedlock_rules::findings::finding::{Finding, FindingSubject};
 
 use super::{
     acl::{AclUser, Selector, ServerCommand},

@@ -10,7 +10,7 @@ use fencedlock_core::{
     api::{Fix, Problem, Reason},
     util::text::shorten,
 };
-use fencedlock_rules::refusals::QUIET_PERIOD;
+use fencedlock_rules::findings::refusals::QUIET_PERIOD;
 use redis::Value;
 use serde_json::json;
 

@@ -13,7 +13,7 @@ use fencedlock_core::{
     api::{GuardMode, Problem, Reason},
     util::text::shorten,
 };
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use redis::Value;
 
 use super::names::is_owner;

@@ -11,10 +11,12 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp}
 
 use super::{facts::BoundaryFacts, orphans};
 use crate::{
-    acceptance, boundary, evidence,
-    evidence::{Evidence, LockState},
-    finding::{FindingReason, Findings},
-    lock::is_pending,
+    findings::{
+        evidence::{self, Evidence, LockState},
+        finding::{FindingReason, Findings},
+    },
+    spec::acceptance,
+    verdict::{boundary, lock::is_pending},
 };
 
 /// The most bytes of `spec.riskAcceptance.acceptedBy` that a message quotes.

@@ -1,8 +1,7 @@
 //! Inputs for computing the conditions of locks and boundaries.
 
-use fencedlock_core::api::Reason;
 use fencedlock_core::{
-    api::{BoundaryType, LockClass, RiskAcceptance, Rollout, conditions::ConditionDraft},
+    api::{BoundaryType, LockClass, Reason, RiskAcceptance, Rollout, conditions::ConditionDraft},
     epoch::{
         Epoch, Holder,
         grant::GrantOutcome,
@@ -11,10 +10,12 @@ use fencedlock_core::{
 };
 
 use crate::{
-    acceptance, boundary,
-    evidence::{Evidence, LockState},
-    lock,
-    lock::{OwnerUnique, RequiredBoundary, UnreadBoundaries},
+    findings::evidence::{Evidence, LockState},
+    spec::acceptance,
+    verdict::{
+        boundary,
+        lock::{self, OwnerUnique, RequiredBoundary, UnreadBoundaries},
+    },
 };
 
 /// The state of the current grant's activation at one boundary.

@@ -14,7 +14,7 @@ use fencedlock_core::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::evidence::Evidence;
+use crate::findings::evidence::Evidence;
 
 /// What this process knows about a boundary's store. `None` means that it has no result yet.
 #[derive(Clone, Debug, Default)]

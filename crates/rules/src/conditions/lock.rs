@@ -14,7 +14,11 @@ use k8s_openapi::{
 };
 
 use super::facts::LockFacts;
-use crate::{boundary, fenced::Fencing, lock, lock::BoundaryLookup};
+use crate::verdict::{
+    boundary,
+    fenced::Fencing,
+    lock::{self, BoundaryLookup},
+};
 
 /// Time that a bad verdict must persist before `rollout: Block` reports the rollout as failed.
 pub const STALL_AFTER: SignedDuration = SignedDuration::from_secs(60);
@@ -321,7 +325,7 @@ mod tests {
     use super::*;
     use crate::{
         conditions::{facts::OwnerFacts, owner::ownership},
-        lock::OwnerUnique,
+        verdict::lock::OwnerUnique,
     };
 
     fn at(second: i64) -> Timestamp {

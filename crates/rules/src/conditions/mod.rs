@@ -5,6 +5,7 @@ mod epoch_active;
 mod facts;
 pub mod health;
 pub mod keyed;
+pub mod ledger;
 pub mod lock;
 pub mod observing;
 pub mod orphans;

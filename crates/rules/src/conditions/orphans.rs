@@ -2,7 +2,7 @@
 
 use fencedlock_core::{api::BoundaryType, util::text::and_more};
 
-use crate::finding::{Finding, FindingReason, FindingSubject, Findings};
+use crate::findings::finding::{Finding, FindingReason, FindingSubject, Findings};
 
 /// The maximum number of orphans in one status. The others appear as these are removed.
 const MAX_LISTED: usize = 6;

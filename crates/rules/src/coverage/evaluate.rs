@@ -14,7 +14,7 @@ use super::{
     guard::{Guard, GuardId, declared_ids},
     target::Target,
 };
-use crate::placeholders::is_placeholder;
+use crate::spec::placeholders::is_placeholder;
 
 /// A target that the worker has permission to write.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

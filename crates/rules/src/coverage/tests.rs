@@ -293,7 +293,7 @@ fn service_account_exceptions_are_listed_as_harmless() {
         json!({"type": "ServiceAccount", "serviceAccount": {"name": "w", "exceptions": exceptions}}),
         &[],
     );
-    let coverage = crate::service_account::coverage(&spec, "shop", false).unwrap();
+    let coverage = crate::access::service_account::coverage(&spec, "shop", false).unwrap();
     assert_eq!(coverage.writers, ["shop/w"]);
     assert_eq!(
         text(coverage.harmless),

@@ -12,7 +12,7 @@ use super::{
     guard::{AdmissionGuard, GuardState},
     heartbeat::{Liveness, OperatorLease, liveness},
 };
-use crate::recorded::Withdrawal;
+use crate::verdict::recorded::Withdrawal;
 
 /// The maximum number of namespaces that a note names.
 const MAX_NAMED: usize = 5;

@@ -15,12 +15,14 @@ use super::{
     setup,
 };
 use crate::{
-    acceptance::{EXPIRY_TO_WRITE, with_required_fields},
     coverage::Gaps,
-    finding::{Finding, FindingReason, Findings, Obstacle, acceptance_of},
-    placeholders,
-    schema::FieldError,
-    typos,
+    findings::finding::{Finding, FindingReason, Findings, Obstacle, acceptance_of},
+    spec::{
+        acceptance::{EXPIRY_TO_WRITE, with_required_fields},
+        placeholders,
+        schema::FieldError,
+        typos,
+    },
 };
 
 /// What the list needs besides the findings.

@@ -11,16 +11,14 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp}
 
 use super::list::brief_problem;
 use crate::{
-    acceptance::{WARNING_PERIOD, expiry_state, is_accepted},
-    boundary::BoundaryEvaluation,
     conditions::{
         boundary::{expiry_warning, first_proof_failure},
         health::{StoreHealth, outage_message},
         observing::{LoginComparison, ObserveFindings, unlisted_message},
     },
-    evidence::Evidence,
-    finding::Findings,
-    recorded_findings,
+    findings::{evidence::Evidence, finding::Findings, recorded_findings},
+    spec::acceptance::{WARNING_PERIOD, expiry_state, is_accepted},
+    verdict::boundary::BoundaryEvaluation,
 };
 
 /// The results of this process, from which a boundary's conditions derive too. `None` means that there is none yet.

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{
     coverage::{Gaps, library_tables, remedy},
-    spec_changes,
+    spec::spec_changes,
 };
 
 /// The bytes that the names of targets may take in a message.

@@ -14,7 +14,7 @@ use super::{
     list::{self, Priority, urgency},
     lock_findings::LockFindings,
 };
-use crate::{fenced::MAY_STILL_REFUSE, typos};
+use crate::{spec::typos, verdict::fenced::MAY_STILL_REFUSE};
 
 /// A shorter suffix, as in `worker_1`, is part of the owner's name.
 const MIN_RANDOM_SUFFIX: usize = 8;

@@ -8,7 +8,10 @@ use fencedlock_core::api::{
 };
 
 use super::list::brief_problem;
-use crate::{conditions::LockFacts, fenced::Fencing, lock::missing_boundary_message, recorded};
+use crate::{
+    conditions::LockFacts,
+    verdict::{fenced::Fencing, lock::missing_boundary_message, recorded},
+};
 
 /// The findings that a lock's problems derive from, besides those of its boundaries.
 #[derive(Clone, Debug)]

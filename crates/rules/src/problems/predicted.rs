@@ -22,14 +22,16 @@ use super::{
 };
 use crate::{
     SetupFault,
-    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state},
-    boundary::{self, BoundaryEvaluation, BoundaryVerdictInput, Evidence, LockState},
     coverage::{Gaps, limit_detail},
-    finding::{Finding, Findings},
-    lock::{
-        self, BoundaryLookup, LockVerdictInput, OwnerUnique, PresentBoundary, RequiredBoundary,
+    findings::finding::{Finding, Findings},
+    spec::acceptance::{ExpiryState, WARNING_PERIOD, expiry_state},
+    verdict::{
+        boundary::{self, BoundaryEvaluation, BoundaryVerdictInput, Evidence, LockState},
+        lock::{
+            self, BoundaryLookup, LockVerdictInput, OwnerUnique, PresentBoundary, RequiredBoundary,
+        },
+        transactions,
     },
-    transactions,
 };
 
 /// The valid locks and boundaries that a namespace would have.

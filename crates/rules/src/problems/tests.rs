@@ -5,8 +5,8 @@ use super::*;
 use crate::{
     SetupFault,
     coverage::{Gaps, GuardPlan},
-    fenced::MAY_STILL_REFUSE,
-    finding::Finding,
+    findings::finding::Finding,
+    verdict::fenced::MAY_STILL_REFUSE,
 };
 
 fn condition(type_: &str, reason: &str, message: &str) -> Value {

@@ -8,7 +8,7 @@ use fencedlock_core::{
     api::{Contract, DrillProbe, LimitName, ProbeResult},
     util::text::shorten,
 };
-use fencedlock_rules::{
+use fencedlock_rules::findings::{
     evidence::{BoundaryEvidence, ProofSummary},
     finding::{Finding, FindingReason, FindingSubject, Findings},
 };

@@ -1,7 +1,7 @@
 //! The result of testing a boundary.
 
 use fencedlock_core::api::{KeyFences, ObservedWriter};
-use fencedlock_rules::finding::{Finding, FindingReason, Findings, Obstacle};
+use fencedlock_rules::findings::finding::{Finding, FindingReason, Findings, Obstacle};
 use k8s_openapi::jiff::Timestamp;
 use thiserror::Error;
 

@@ -1,7 +1,7 @@
 //! The limits of a proof.
 
 use fencedlock_core::api::LimitName;
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 
 use super::probe::{Probe, ProbeRequirement, Profile, requirement};
 

@@ -7,8 +7,8 @@ use fencedlock_core::{
     util::text::examples,
 };
 use fencedlock_rules::{
-    finding::{Finding, FindingSubject},
-    rbac::RbacPermission,
+    access::rbac::RbacPermission,
+    findings::finding::{Finding, FindingSubject},
 };
 use serde_json::json;
 
@@ -528,7 +528,7 @@ pub(crate) fn is_named(exemption: &SubjectExemption, subject: &Subject) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_rules::rbac::ADMISSION_GROUP;
+    use fencedlock_rules::access::rbac::ADMISSION_GROUP;
     use serde_json::{Value, json};
 
     use super::{

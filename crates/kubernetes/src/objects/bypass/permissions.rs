@@ -5,7 +5,9 @@ use fencedlock_core::api::{
     ClaimKind, SubjectExemption,
     subject::{Subject, parse_service_account},
 };
-use fencedlock_rules::rbac::{ADMISSION_GROUP, IMPERSONATION, REQUEST_TOKEN, RbacPermission};
+use fencedlock_rules::access::rbac::{
+    ADMISSION_GROUP, IMPERSONATION, REQUEST_TOKEN, RbacPermission,
+};
 
 use super::scope::RbacScope;
 use crate::objects::{default_exemptions, stamp::RECORD_LABEL};

@@ -8,7 +8,7 @@ use std::{
 };
 
 use fencedlock_core::api::subject::Subject;
-use fencedlock_rules::rbac::{RbacPermission, allows};
+use fencedlock_rules::access::rbac::{RbacPermission, allows};
 use k8s_openapi::api::rbac::{
     v1 as rbac,
     v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, RoleRef},

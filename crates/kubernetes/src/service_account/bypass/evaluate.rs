@@ -4,8 +4,8 @@ use fencedlock_core::api::{
     ClaimKind, GROUP, GuardMode, ServiceAccountBoundary, SubjectExemption, WriteException,
 };
 use fencedlock_rules::{
-    finding::Finding,
-    rbac::{ADMISSION_GROUP, RbacPermission, VALIDATING_POLICIES, account_limits},
+    access::rbac::{ADMISSION_GROUP, RbacPermission, VALIDATING_POLICIES, account_limits},
+    findings::finding::Finding,
 };
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Reads the input of the audit.
 
-use fencedlock_rules::finding::Findings;
+use fencedlock_rules::findings::finding::Findings;
 use fencedlock_store::StoreError;
 
 use super::evaluate;

@@ -1,7 +1,7 @@
 //! Audits both kinds of boundary on the default RBAC of real platforms, from `crates/kubernetes/platforms`.
 
 use fencedlock_core::api::{ClaimKind, LimitName, SubjectExemption, subject::Subject};
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Tests of the audit's rules, each on a cluster with a single binding.
 
 use fencedlock_core::api::LimitName;
-use fencedlock_rules::finding::Finding;
+use fencedlock_rules::findings::finding::Finding;
 use serde_json::{Value, json};
 
 use super::evaluate::{bypasses, guard_context, limits};

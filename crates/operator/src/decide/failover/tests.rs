@@ -1,7 +1,7 @@
 use fencedlock_core::api::{BoundaryVerdict, Contract};
 use fencedlock_rules::{
-    boundary::{BoundaryVerdictInput, evaluate, guard_proven_until},
-    evidence::{Evidence, LockState, ProofSummary},
+    findings::evidence::{Evidence, LockState, ProofSummary},
+    verdict::boundary::{BoundaryVerdictInput, evaluate, guard_proven_until},
 };
 use fencedlock_store::replication::ConnectedStandby;
 use k8s_openapi::jiff::SignedDuration;

@@ -12,12 +12,17 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::{
-    boundary,
     conditions::{self, ActivationState, ExternalOwnership, OwnerFacts, Ownership, health},
-    evidence::{Evidence, LockState},
-    fenced::{self, BoundaryFencing, Fencing},
-    lock::{BoundaryLookup, OwnerUnique, PresentBoundary, RequiredBoundary},
-    owner, recorded_findings,
+    findings::{
+        evidence::{Evidence, LockState},
+        recorded_findings,
+    },
+    verdict::{
+        boundary,
+        fenced::{self, BoundaryFencing, Fencing},
+        lock::{BoundaryLookup, OwnerUnique, PresentBoundary, RequiredBoundary},
+        owner,
+    },
 };
 
 use super::{epochs::EpochPlan, progress::ActivationPlan};
@@ -29,7 +34,7 @@ use crate::decide::{
 
 /// The lock's verdict and the findings behind it.
 pub(super) struct Assessment {
-    pub(super) evaluation: fencedlock_rules::lock::LockEvaluation,
+    pub(super) evaluation: fencedlock_rules::verdict::lock::LockEvaluation,
     pub(super) fencing: Fencing,
     pub(super) boundaries: Vec<RequiredBoundary>,
     pub(super) ownership: Ownership,
@@ -73,7 +78,7 @@ pub(super) fn assess(
         &epochs.decision.standing,
         epochs.external.as_ref(),
     );
-    let facts = fencedlock_rules::lock::LockVerdictInput {
+    let facts = fencedlock_rules::verdict::lock::LockVerdictInput {
         class: spec.class,
         external_token: spec.compared_token(specs),
         contract: spec.contract,
@@ -86,7 +91,7 @@ pub(super) fn assess(
         went_back: borrow_cause(rollback.as_ref()),
     };
 
-    let evaluation = fencedlock_rules::lock::evaluate(&facts);
+    let evaluation = fencedlock_rules::verdict::lock::evaluate(&facts);
     let fencing = fenced::evaluate(&facts, |name| {
         let (_, fencing) = boundaries
             .iter()

@@ -8,7 +8,7 @@ use fencedlock_core::{
     epoch::{grant, mint::Reservation},
     util::text::{shorten, truncate_to_seconds},
 };
-use fencedlock_rules::evidence::LockState;
+use fencedlock_rules::findings::evidence::LockState;
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
     jiff::{SignedDuration, Timestamp},

@@ -1,8 +1,7 @@
 //! The progress of a grant or a revocation at a lock's boundaries.
 
 use fencedlock_core::api::{FencedLockStatus, LockClass};
-use fencedlock_rules::conditions::ActivationState;
-use fencedlock_rules::lock::UnreadBoundaries;
+use fencedlock_rules::{conditions::ActivationState, verdict::lock::UnreadBoundaries};
 use fencedlock_store::fence;
 
 use super::epochs::EpochPlan;

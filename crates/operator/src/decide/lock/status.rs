@@ -11,8 +11,8 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     conditions::{self, ActivationState, LockFacts, health},
-    lock::{BoundaryLookup, RequiredBoundary},
     problems::{self, LOCK_BOUNDS, LockFindings},
+    verdict::lock::{BoundaryLookup, RequiredBoundary},
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},

@@ -8,7 +8,7 @@ use fencedlock_core::{
     api::{KeyFences, Problem, Reason, WriteBoundary},
     epoch::Epoch,
 };
-use fencedlock_rules::{
+use fencedlock_rules::findings::{
     evidence::BoundaryEvidence,
     finding::{Finding, FindingReason, Findings},
     recorded_findings::from_status,

@@ -8,10 +8,12 @@ use fencedlock_core::{
     epoch::EpochFloor,
 };
 use fencedlock_rules::{
-    SetupFault, claims,
-    claims::Claims,
-    counts_reset::CountsReset,
-    finding::{Finding, Obstacle},
+    SetupFault,
+    findings::{
+        claims::{self, Claims},
+        finding::{Finding, Obstacle},
+    },
+    observe::counts_reset::CountsReset,
 };
 use fencedlock_store::{
     Backend, Examination, ExamineError, ExamineRequest, MovedBy, Recovery, StoreError, Urgency,

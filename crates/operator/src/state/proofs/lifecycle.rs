@@ -9,9 +9,11 @@ use fencedlock_core::{
     epoch::EpochFloor,
 };
 use fencedlock_rules::{
-    counts_reset::CountsReset,
-    evidence::BoundaryEvidence,
-    finding::{Finding, FindingReason},
+    findings::{
+        evidence::BoundaryEvidence,
+        finding::{Finding, FindingReason},
+    },
+    observe::counts_reset::CountsReset,
 };
 use fencedlock_store::{ExamineRequest, Fence, MovedBy, Recovery, Urgency};
 use k8s_openapi::jiff::Timestamp;
@@ -531,7 +533,7 @@ mod tests {
         epoch::Epoch,
     };
     use fencedlock_memory::Memory;
-    use fencedlock_rules::finding::Obstacle;
+    use fencedlock_rules::findings::finding::Obstacle;
     use fencedlock_store::{Backend, Examination};
     use serde_json::json;
 

@@ -6,7 +6,7 @@ use fencedlock_core::{
     api::{Observed, ObservedWriter, conditions::MAX_MESSAGE},
     util::text::{shorten, truncate_to_seconds},
 };
-use fencedlock_rules::counts_reset::CountsReset;
+use fencedlock_rules::observe::counts_reset::CountsReset;
 use fencedlock_store::Examination;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 

@@ -6,7 +6,9 @@ use fencedlock_core::{
     epoch::Epoch,
     util::text::truncate_to_seconds,
 };
-use fencedlock_rules::{boundary::MAX_CLOCK_SKEW, service_account::gives_contract};
+use fencedlock_rules::{
+    access::service_account::gives_contract, verdict::boundary::MAX_CLOCK_SKEW,
+};
 use fencedlock_store::proof::Proven;
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,

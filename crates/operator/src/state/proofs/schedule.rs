@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fencedlock_core::epoch::Epoch;
-use fencedlock_rules::counts_reset::CountsReset;
+use fencedlock_rules::observe::counts_reset::CountsReset;
 use fencedlock_store::{MovedBy, Urgency};
 use k8s_openapi::jiff::Timestamp;
 use tokio::time::Instant;

@@ -12,7 +12,8 @@ use fencedlock_core::{
     epoch::EpochFloor,
 };
 use fencedlock_rules::{
-    counts_reset::CountsReset, evidence::BoundaryEvidence, recorded_findings::from_status,
+    findings::{evidence::BoundaryEvidence, recorded_findings::from_status},
+    observe::counts_reset::CountsReset,
 };
 use fencedlock_store::{Backends, Examination, Owner, Recovery, Urgency, proof, proof::OtherGuard};
 use k8s_openapi::jiff::Timestamp;

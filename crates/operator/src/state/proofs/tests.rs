@@ -8,10 +8,12 @@ use fencedlock_core::{
 };
 use fencedlock_memory::Memory;
 use fencedlock_rules::{
-    boundary::{BoundaryVerdictInput, evaluate},
-    counts_reset::COUNTS_RESET_ANNOTATION,
-    evidence::{Evidence, LockState},
-    finding::{Finding, FindingReason, Obstacle},
+    findings::{
+        evidence::{Evidence, LockState},
+        finding::{Finding, FindingReason, Obstacle},
+    },
+    observe::counts_reset::COUNTS_RESET_ANNOTATION,
+    verdict::boundary::{BoundaryVerdictInput, evaluate},
 };
 use fencedlock_store::{
     Backend, Examination, ExamineError, ExamineRequest, Fence, Handover, MovedBy, Observation,

@@ -8,8 +8,8 @@ use fencedlock_core::{
 };
 use fencedlock_postgres::Postgres;
 use fencedlock_rules::{
-    boundary::{BoundaryVerdictInput, evaluate},
-    evidence::{Evidence, LockState},
+    findings::evidence::{Evidence, LockState},
+    verdict::boundary::{BoundaryVerdictInput, evaluate},
 };
 use fencedlock_store::{Examination, ExamineRequest, proof::conclude};
 use fencedlock_test_servers::{

@@ -16,8 +16,9 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::{
-    conditions::ActivationState, evidence, evidence::Evidence, lock::UnreadBoundaries,
-    owner::PodRead,
+    conditions::ActivationState,
+    findings::evidence::{self, Evidence},
+    verdict::{lock::UnreadBoundaries, owner::PodRead},
 };
 use serde_json::json;
 

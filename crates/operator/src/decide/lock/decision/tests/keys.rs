@@ -3,7 +3,7 @@
 use fencedlock_core::api::{Fenced, WriteBoundary};
 use serde_json::Value;
 
-use fencedlock_rules::recorded_findings;
+use fencedlock_rules::findings::recorded_findings;
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Decisions for a lock with a ServiceAccount boundary.
 
 use fencedlock_core::api::LimitName;
-use fencedlock_rules::{
+use fencedlock_rules::findings::{
     evidence::BoundaryEvidence,
     finding::{Finding, FindingReason, Obstacle},
 };

@@ -17,12 +17,14 @@ use fencedlock_core::{
 };
 use k8s_openapi::jiff::Timestamp;
 
-use super::{
-    boundary::{self, BoundaryEvaluation, BoundaryVerdictInput},
+use crate::{
     coverage,
-    evidence::Evidence,
-    lock::{self, BoundaryLookup, LockVerdictInput, PresentBoundary, RequiredBoundary},
-    transactions,
+    findings::evidence::Evidence,
+    verdict::{
+        boundary::{self, BoundaryEvaluation, BoundaryVerdictInput},
+        lock::{self, BoundaryLookup, LockVerdictInput, PresentBoundary, RequiredBoundary},
+        transactions,
+    },
 };
 
 /// Part of the message if a lock is not fenced only because a guard that enforces has no current proof.

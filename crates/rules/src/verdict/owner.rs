@@ -16,7 +16,7 @@ use fencedlock_core::{
     util::text::{shorten, truncate_to_seconds},
 };
 
-use super::lock::OwnerUnique;
+use crate::verdict::lock::OwnerUnique;
 
 /// The result of reading an owner's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]

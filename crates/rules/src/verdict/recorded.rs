@@ -14,12 +14,16 @@ use fencedlock_core::{
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 use kube::ResourceExt;
 
-use super::{
-    boundary,
-    evidence::{Evidence, LockState},
-    fenced::{FencedState, MAY_STILL_REFUSE},
+use crate::{
+    findings::{
+        evidence::{Evidence, LockState},
+        recorded_findings::from_status,
+    },
+    verdict::{
+        boundary,
+        fenced::{FencedState, MAY_STILL_REFUSE},
+    },
 };
-use crate::recorded_findings::from_status;
 
 /// The boundaries whose recorded verdict has expired, each with the reason that applies now.
 pub type Expired = BTreeMap<String, Reason>;

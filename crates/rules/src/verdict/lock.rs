@@ -13,7 +13,7 @@ use fencedlock_core::{
 };
 use k8s_openapi::jiff::Timestamp;
 
-use super::{boundary, schema::FieldError};
+use crate::{spec::schema::FieldError, verdict::boundary};
 
 /// The lookup result for a boundary that is listed in `writeBoundaries` or refers to the lock.
 #[derive(Clone, Debug, PartialEq, Eq)]

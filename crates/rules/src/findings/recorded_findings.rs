@@ -5,7 +5,7 @@ use fencedlock_core::api::{
     conditions::{boundary as on_boundary, find},
 };
 
-use crate::{
+use crate::findings::{
     evidence::{BACKEND_REASONS, BoundaryEvidence, ProofSummary, REFUSED_TAKES_THRESHOLD},
     finding::{Finding, FindingReason, Findings, Obstacle},
 };

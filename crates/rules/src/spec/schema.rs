@@ -8,7 +8,7 @@ use std::{collections::HashMap, fmt, sync::LazyLock};
 use fencedlock_core::api::crd;
 use serde_json::{Map, Value};
 
-use super::patterns::CompiledPatterns;
+use crate::spec::patterns::CompiledPatterns;
 
 /// A field that violates the schema.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -224,9 +224,10 @@ fn walk_object(
             Some(_) if value.is_null() => {}
             Some(schema) => walk(&path, schema, value, errors),
             None => {
-                let suggestion = crate::typos::nearest(name, properties.keys().map(String::as_str))
-                    .map(|suggestion| format!("; did you mean {suggestion}?"))
-                    .unwrap_or_default();
+                let suggestion =
+                    crate::spec::typos::nearest(name, properties.keys().map(String::as_str))
+                        .map(|suggestion| format!("; did you mean {suggestion}?"))
+                        .unwrap_or_default();
                 errors.push(FieldError {
                     path,
                     message: format!("is not a field of this kind{suggestion}"),

@@ -6,7 +6,7 @@ use fencedlock_core::{
 };
 use k8s_openapi::jiff::Timestamp;
 
-use crate::finding::Findings;
+use crate::findings::finding::Findings;
 
 /// The observed behaviour of a boundary.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -58,7 +58,7 @@ pub enum FindingReason {
 /// Why an attempt gave no proof. In mode Enforce, it affects the verdict only without a fresh complete proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Obstacle {
-    /// `Inconclusive`, or one of [`BACKEND_REASONS`](crate::evidence::BACKEND_REASONS).
+    /// `Inconclusive`, or one of [`BACKEND_REASONS`](crate::findings::evidence::BACKEND_REASONS).
     pub reason: Reason,
     /// The mistake in the store's set-up that stopped the attempt, if there is one.
     pub fault: Option<SetupFault>,

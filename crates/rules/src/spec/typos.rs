@@ -4,7 +4,7 @@
 
 use fencedlock_core::api::{Fix, Problem, Reason, SqlTables};
 
-use crate::spec_changes::pointer;
+use crate::spec::spec_changes::pointer;
 
 /// The caution of a correction.
 pub const GUESS: &str =
@@ -190,7 +190,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::spec_changes::applied_to;
+    use crate::spec::spec_changes::applied_to;
 
     #[test]
     fn only_a_similar_name_is_suggested() {

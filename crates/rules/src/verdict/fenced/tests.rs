@@ -3,9 +3,11 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::{
-    evidence::{BoundaryEvidence, LockState, ProofSummary},
-    finding::{Finding, FindingReason},
-    lock::OwnerUnique,
+    findings::{
+        evidence::{BoundaryEvidence, LockState, ProofSummary},
+        finding::{Finding, FindingReason},
+    },
+    verdict::lock::OwnerUnique,
 };
 
 const NOW: Timestamp = Timestamp::constant(1_800_000_000, 0);

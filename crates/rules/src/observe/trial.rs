@@ -10,7 +10,7 @@ use fencedlock_core::api::{Refuse, ServiceAccountBoundary};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use super::readiness_outcome::Readiness;
+use crate::observe::readiness_outcome::Readiness;
 
 const RESTART: &str =
     "restart the controller with kubectl rollout restart, and wait until a new pod leads";

@@ -14,17 +14,20 @@ use fencedlock_core::{
 };
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
-use super::{
-    acceptance::{Acceptance, acceptance},
+use crate::{
+    access::service_account,
     coverage,
-    finding::{FindingReason, Findings},
-    placeholders,
-    schema::FieldError,
-    service_account, transactions,
+    findings::finding::{FindingReason, Findings},
+    spec::{
+        acceptance::{Acceptance, acceptance},
+        placeholders,
+        schema::FieldError,
+    },
+    verdict::transactions,
 };
-pub use super::{
-    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, is_accepted},
-    evidence::{BoundaryEvidence, Evidence, LockState, ProofSummary},
+pub use crate::{
+    findings::evidence::{BoundaryEvidence, Evidence, LockState, ProofSummary},
+    spec::acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, is_accepted},
 };
 
 /// Everything that a boundary's verdict depends on.
@@ -644,7 +647,7 @@ fn with_causes(limits: &[LimitName], findings: &Findings) -> String {
 }
 
 /// The message for a fence that does not match the lock's epoch.
-pub(super) fn fence_mismatch_message(lock: &LockState, fence: Option<&(Epoch, String)>) -> String {
+pub(crate) fn fence_mismatch_message(lock: &LockState, fence: Option<&(Epoch, String)>) -> String {
     let position = fence.map_or_else(
         || "at no epoch".to_owned(),
         |(fence, _)| format!("at epoch {fence}"),

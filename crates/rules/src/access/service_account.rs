@@ -6,7 +6,7 @@ use fencedlock_core::{
     util::text::shorten,
 };
 
-use super::coverage::qualified_resource;
+use crate::coverage::qualified_resource;
 
 /// The entry of `status.coverage.guarded` for effects that an External boundary of the lock accounts for. The
 /// operator reads it back after a restart, so the text must not change.

@@ -4,7 +4,7 @@
 
 use fencedlock_core::api::{RiskAcceptance, WriteBoundarySpec};
 
-use crate::schema::FieldError;
+use crate::spec::schema::FieldError;
 
 const MARKERS: [&str; 3] = ["TODO", "FIXME", "TBD"];
 /// The start of the request that `--fixes` appends to a reason. Any other note after a reason leaves it valid.
@@ -147,10 +147,10 @@ mod tests {
 
     use super::*;
     use crate::{
-        boundary::{
+        findings::finding::Finding,
+        verdict::boundary::{
             BoundaryEvidence, BoundaryVerdictInput, Evidence, LockState, ProofSummary, evaluate,
         },
-        finding::Finding,
     };
 
     #[test]

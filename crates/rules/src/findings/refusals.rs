@@ -189,7 +189,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::spec_changes;
+    use crate::spec::spec_changes;
 
     fn at(minute: i64) -> Timestamp {
         Timestamp::from_second(minute * 60).unwrap()

@@ -15,11 +15,13 @@ use fencedlock_core::{
 };
 use k8s_openapi::jiff::Timestamp;
 
-pub use super::readiness_outcome::Readiness;
-use super::{
+pub use crate::observe::readiness_outcome::Readiness;
+use crate::{
     conditions::observing::LIST_OR_REVOKE,
-    counts_reset::CountsReset,
-    trial::{self, Trial},
+    observe::{
+        counts_reset::CountsReset,
+        trial::{self, Trial},
+    },
 };
 
 /// The time within which the operator publishes the first write that it would refuse.

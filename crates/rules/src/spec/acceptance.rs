@@ -4,7 +4,7 @@ use fencedlock_core::api::{Fix, LimitName, REASON_TO_WRITE, RiskAcceptance, Writ
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use crate::placeholders;
+use crate::spec::placeholders;
 
 /// The expiry in a fix. A date would change the status every day, so only `--fixes` proposes one.
 pub const EXPIRY_TO_WRITE: &str = "TODO: a time, as YYYY-MM-DDT00:00:00Z";

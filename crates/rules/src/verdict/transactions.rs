@@ -7,7 +7,10 @@ use std::borrow::Cow;
 
 use fencedlock_core::api::{Coverage, FencedLockSpec, LimitName, NameList, WriteBoundarySpec};
 
-use crate::{evidence::Evidence, finding::Finding, schema::FieldError};
+use crate::{
+    findings::{evidence::Evidence, finding::Finding},
+    spec::schema::FieldError,
+};
 
 /// The detail of the limit `UnclaimedWritesPass`.
 const UNCHECKED_WRITES: &str = "only the transactions that a worker library checks are fenced, so any other write is \
@@ -86,8 +89,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        boundary::{BoundaryVerdictInput, evaluate, guard_proven_until},
-        evidence::{BoundaryEvidence, LockState, ProofSummary},
+        findings::evidence::{BoundaryEvidence, LockState, ProofSummary},
+        verdict::boundary::{BoundaryVerdictInput, evaluate, guard_proven_until},
     };
 
     const STORES: [(&str, &str); 2] = [("Postgres", "postgres"), ("MySQL", "mysql")];

@@ -2,7 +2,7 @@ use fencedlock_core::epoch::recorded::OwnerRecord;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{finding::Finding, recorded_findings::from_status};
+use crate::findings::{finding::Finding, recorded_findings::from_status};
 
 pub(crate) const NOW: i64 = 1_800_000_000;
 
