@@ -148,7 +148,7 @@ async fn read_the_resources(client: kube::Client) -> Fallible<Option<String>> {
 /// docs/forwarding.md.
 #[test]
 fn the_claim_of_a_lease_can_be_forwarded_only_to_triggers() {
-    let holder = Holder::new(&String::from("worker-a_1")).unwrap();
+    let holder = Holder::new(String::from("worker-a_1")).unwrap();
     let text: String = claim("shop", "import", Epoch::new(7).unwrap(), &holder);
 
     let fence = Fence::forwarded_to_triggers("shop/import", &text).unwrap();

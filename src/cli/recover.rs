@@ -70,7 +70,7 @@ Exit codes:
 
 pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     let Some(name) = &args.lock else {
-        return recover_all(args).await;
+        return Box::pin(recover_all(args)).await;
     };
     let handle = args.cluster.lock_handle(name, args.timeout).await?;
     recover_one(args, &handle, args.yes).await

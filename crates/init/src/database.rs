@@ -380,7 +380,7 @@ fn setup_script(
     object.metadata.namespace = Some(lock.namespace.to_owned());
 
     let request = SetupRequest {
-        boundary: &object.into(),
+        boundary: &object,
         operator,
         is_external_lock: lock.source.is_some(),
         has_database_epochs: lock.source.is_some(),

@@ -126,14 +126,14 @@ mod tests {
                 "a further value",
                 |spec| {
                     spec["properties"]["class"]["enum"] =
-                        json!(["CorrectnessCritical", "EfficiencyOnly", "Later"])
+                        json!(["CorrectnessCritical", "EfficiencyOnly", "Later"]);
                 },
                 &[],
             ),
             (
                 "relaxed rules",
                 |spec| {
-                    (spec["required"], spec["x-kubernetes-validations"]) = (json!([]), json!([]))
+                    (spec["required"], spec["x-kubernetes-validations"]) = (json!([]), json!([]));
                 },
                 &[],
             ),
@@ -150,7 +150,7 @@ mod tests {
                             .as_object_mut()
                             .unwrap()
                             .remove("purpose"),
-                    )
+                    );
                 },
                 &[".spec.purpose"],
             ),

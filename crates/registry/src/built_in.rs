@@ -52,6 +52,19 @@ impl BuiltInBackends {
             .configure_api_server(|store| store.shared.drain = drain);
         self
     }
+
+    /// Replaces the default timers, for tests.
+    #[must_use]
+    pub fn with_timers(mut self, timers: Timers) -> Self {
+        self.context.timers = timers;
+        self
+    }
+
+    /// The connection settings of an external receiver's ledger. `None` if it has no ledger.
+    pub fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {
+        boundary.spec.ledger()?;
+        ConnectionSource::of_boundary(&self.context.client, boundary)
+    }
 }
 
 impl fmt::Debug for BuiltInBackends {
@@ -138,21 +151,6 @@ pub fn ledger_trigger(boundary: &WriteBoundary, ledger: &Ledger) -> Option<Strin
         .ledger_trigger(boundary, ledger)
 }
 
-impl BuiltInBackends {
-    /// Replaces the default timers, for tests.
-    #[must_use]
-    pub fn with_timers(mut self, timers: Timers) -> Self {
-        self.context.timers = timers;
-        self
-    }
-
-    /// The connection settings of an external receiver's ledger. `None` if it has no ledger.
-    pub fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {
-        boundary.spec.ledger()?;
-        ConnectionSource::of_boundary(&self.context.client, boundary)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use fencedlock_core::{
@@ -194,13 +192,13 @@ mod tests {
         boundary.metadata.namespace = Some("n".to_owned());
         let memory = MemoryBackends::default();
         let mut backends = BuiltInBackends::new(client_without_cluster());
-        assert!(backends.reader(&boundary.clone().into()).is_none());
+        assert!(backends.reader(&boundary).is_none());
 
         backends
             .stores
             .register(BoundaryType::External, Arc::new(memory.clone()));
 
-        let backend = backends.backend(&boundary.into(), None).unwrap();
+        let backend = backends.backend(&boundary, None).unwrap();
         let owner = Owner {
             epoch: Epoch::new(7).unwrap(),
             holder: Some(Holder::new("x").unwrap()),

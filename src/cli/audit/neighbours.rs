@@ -42,7 +42,7 @@ pub(super) async fn add_findings(client: &Client, items: &mut [AuditItem]) -> Ve
             has_new_crds: false,
             includes_neighbours: true,
         };
-        let Some(backend) = backends.reader(&boundary.into()) else {
+        let Some(backend) = backends.reader(&boundary) else {
             continue;
         };
         let Some(diagnosis) = backend.diagnose_cluster(request) else {

@@ -490,7 +490,7 @@ fn service_account_rows(
     let refuses = match account.refuse {
         _ if observes => "no writes (mode: Observe)",
         Refuse::FormerOwners => "only recorded former owners",
-        _ => "every pod except the owner's, so a failover needs the operator",
+        Refuse::AllButOwner => "every pod except the owner's, so a failover needs the operator",
     };
     let takeover = if observes || account.in_flight == InFlight::Ignore {
         "does not wait for a former owner's requests in flight"

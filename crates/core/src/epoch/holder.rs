@@ -82,25 +82,7 @@ impl Holder {
         let has_uuid_shape = parts.iter().map(|part| part.len()).eq([8, 4, 4, 4, 12]);
         (has_uuid_shape && parts.iter().all(|part| is_lower_hex(part))).then_some(rest)
     }
-}
 
-/// Whether `label` may stand between the dots of a pod's name.
-fn is_pod_name_label(label: &str) -> bool {
-    !label.is_empty()
-        && !label.starts_with('-')
-        && !label.ends_with('-')
-        && label
-            .bytes()
-            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-}
-
-/// Whether `text` has only lower-case hexadecimal digits.
-fn is_lower_hex(text: &str) -> bool {
-    text.bytes()
-        .all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
-}
-
-impl Holder {
     /// Finds the owner among the pods of one ServiceAccount: the longest name that equals the identity, or
     /// precedes a `_` or `-` in it, as in cert-manager's `<pod>-external-cert-manager-controller`.
     pub fn resolve_pod<T>(
@@ -117,6 +99,22 @@ impl Holder {
             .filter(is_match)
             .max_by_key(|pod| name(pod).len())
     }
+}
+
+/// Whether `label` may stand between the dots of a pod's name.
+fn is_pod_name_label(label: &str) -> bool {
+    !label.is_empty()
+        && !label.starts_with('-')
+        && !label.ends_with('-')
+        && label
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
+}
+
+/// Whether `text` has only lower-case hexadecimal digits.
+fn is_lower_hex(text: &str) -> bool {
+    text.bytes()
+        .all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
 }
 
 impl TryFrom<String> for Holder {

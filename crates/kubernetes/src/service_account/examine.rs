@@ -37,7 +37,7 @@ fn drain_assumptions(in_flight: InFlight) -> Option<String> {
              the Lease in its last seconds"
         )),
         InFlight::Ignore => None,
-        _ => Some(deadline.to_owned()),
+        InFlight::FullDrain => Some(deadline.to_owned()),
     }
 }
 

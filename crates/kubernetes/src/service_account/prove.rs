@@ -81,7 +81,9 @@ impl AccountGuard {
                     skipped("limit FailsOpen: only former owners are refused"),
                 );
             }
-            _ => cases.push((Probe::ForeignClaimRefused, account, None, Expect::Rejected)),
+            Refuse::AllButOwner => {
+                cases.push((Probe::ForeignClaimRefused, account, None, Expect::Rejected));
+            }
         }
 
         for (server, client) in &servers.clients {

@@ -219,7 +219,7 @@ impl AccountFence {
                 !(names_process && self.holder == owner.holder)
             }
             InFlight::Ignore => false,
-            _ => true,
+            InFlight::FullDrain => true,
         }
     }
 

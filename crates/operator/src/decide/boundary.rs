@@ -617,13 +617,13 @@ mod tests {
                 needs_reactivation: false,
                 is_guard_proven: true,
                 until: None,
-                ..decide(&observed(&boundary.clone().into(), &lock))
+                ..decide(&observed(&boundary, &lock))
             };
             let now = Timestamp::from_second(second).unwrap();
             only_reports_takeover(
                 &BoundarySnapshot {
                     now,
-                    ..observed(&boundary.into(), &lock)
+                    ..observed(&boundary, &lock)
                 },
                 &decision,
             )
@@ -678,7 +678,7 @@ mod tests {
                     fence,
                     keys,
                     unreported,
-                    ..observed(&boundary.into(), &lock)
+                    ..observed(&boundary, &lock)
                 })
                 .status
             };

@@ -208,7 +208,7 @@ fn event(boundary: &str, group: &RefusalGroup) -> EventDraft {
     let (reason, warning) = match group.cause {
         RefusalCause::FormerOwner => ("FormerOwnerRefused", false),
         RefusalCause::NoClaim => (Reason::WritesWithoutClaim.as_str(), true),
-        _ => ("WritesRefused", true),
+        RefusalCause::Unknown => ("WritesRefused", true),
     };
     EventDraft {
         reason,

@@ -375,10 +375,10 @@ mod tests {
                 .get(&key)
                 .and_then(|found| found.object.unwrap().resource_version())
         };
-        cache.store_own_write(at("5").object.unwrap().into());
+        cache.store_own_write(at("5").object.unwrap());
         assert!(!cache.contains(&key), "it was deleted meanwhile");
         cache.put(&at("8"), false);
-        cache.store_own_write(at("10").object.unwrap().into());
+        cache.store_own_write(at("10").object.unwrap());
         assert_eq!(version().as_deref(), Some("10"));
         cache.put(&at("9"), false);
         assert_eq!(version().as_deref(), Some("10"));
@@ -387,7 +387,7 @@ mod tests {
         cache.put(&at("7"), true);
         assert_eq!(version().as_deref(), Some("7"), "the cluster was restored");
         cache.start_relist();
-        cache.store_own_write(at("12").object.unwrap().into());
+        cache.store_own_write(at("12").object.unwrap());
         assert_eq!(cache.finish_relist().len(), 1, "it was deleted after that");
     }
 }

@@ -289,7 +289,7 @@ mod tests {
     }
 
     fn object() -> WriteBoundary {
-        boundary(None, &Value::Null).into()
+        boundary(None, &Value::Null)
     }
 
     #[test]

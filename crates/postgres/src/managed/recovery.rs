@@ -48,7 +48,7 @@ impl Postgres {
 
         match epochs {
             Epochs::Database if installed.can_void_claims() => {
-                self.void_keys(session, floor).await?
+                self.void_keys(session, floor).await?;
             }
             Epochs::Database => return Ok(Recovery::Unsupported),
             Epochs::Tokens | Epochs::Operator => {

@@ -55,7 +55,7 @@ pub fn describe(group: &RefusalGroup) -> String {
     let cause = match group.cause {
         RefusalCause::FormerOwner => "of a former owner",
         RefusalCause::NoClaim => "without a claim",
-        _ => "of a former owner or without a claim",
+        RefusalCause::Unknown => "of a former owner or without a claim",
     };
     let epoch = group
         .epoch

@@ -282,7 +282,7 @@ fn of_limit(
     known: &[Problem],
 ) -> Vec<Problem> {
     let detail = shorten(&limit.message, MAX_MESSAGE);
-    let problem = |message: String| Problem::new(&name.to_string(), message);
+    let problem = |message: String| Problem::new(name.to_string(), message);
 
     let gaps =
         gaps.filter(|gaps| name == LimitName::WritesNotCovered && !gaps.unguarded.is_empty());

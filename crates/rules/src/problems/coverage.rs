@@ -49,7 +49,7 @@ pub(super) fn uncovered(
             "as {}, a former owner can still write {names}: {next_step}",
             writers.join(" or ")
         );
-        Problem::new(&LimitName::WritesNotCovered.to_string(), message)
+        Problem::new(LimitName::WritesNotCovered.to_string(), message)
     };
 
     let mut problems = Vec::new();

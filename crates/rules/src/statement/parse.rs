@@ -523,9 +523,7 @@ impl Analyser<'_> {
     ) -> Result<Statement, StatementError> {
         let written = written_columns(assignments)?;
         if written.iter().any(|(column, _)| *column == key) {
-            return Err(StatementError::ChangesKey {
-                key: key.to_owned(),
-            });
+            return Err(StatementError::ChangesKey { key });
         }
 
         let fence = &self.declared.fence_column;

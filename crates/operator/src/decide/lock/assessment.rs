@@ -114,7 +114,7 @@ pub(super) fn assess(
 }
 
 /// Converts a reason with an owned message to one with a borrowed message.
-pub(super) fn borrow_cause<'a>(cause: Option<&'a (Reason, String)>) -> Option<(Reason, &'a str)> {
+pub(super) fn borrow_cause(cause: Option<&(Reason, String)>) -> Option<(Reason, &str)> {
     cause.map(|(reason, message)| (*reason, message.as_str()))
 }
 

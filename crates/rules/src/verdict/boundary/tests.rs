@@ -480,7 +480,7 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
                 add(
                     s,
                     FindingReason::Limit(LimitName::WholeObjectWritersRefused),
-                )
+                );
             },
             Proven,
             Reason::AllProbesPassed,

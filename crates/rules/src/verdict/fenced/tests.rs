@@ -227,7 +227,7 @@ fn boundary_without_a_current_proof_fences_nothing() {
             changed(|_, found| {
                 found
                     .findings
-                    .push(Finding::new(FindingReason::WriterBypass, "b"))
+                    .push(Finding::new(FindingReason::WriterBypass, "b"));
             }),
             Reason::BypassFound,
         ),
@@ -235,7 +235,7 @@ fn boundary_without_a_current_proof_fences_nothing() {
             changed(|_, found| {
                 found
                     .findings
-                    .push(Finding::new(FindingReason::NotDurable, "d"))
+                    .push(Finding::new(FindingReason::NotDurable, "d"));
             }),
             Reason::FenceNotDurable,
         ),

@@ -277,7 +277,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "boundaries cannot be read",
             |g| {
                 g.boundaries[0].found =
-                    BoundaryLookup::Unreadable(UnreadBoundaries::Failed("connection reset".into()))
+                    BoundaryLookup::Unreadable(UnreadBoundaries::Failed("connection reset".into()));
             },
             Unproven,
             Reason::BoundaryUnreadable,

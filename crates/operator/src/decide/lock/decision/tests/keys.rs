@@ -18,7 +18,7 @@ fn database(name: &str, highest: u64, applied_floor: Option<u64>) -> BoundaryEnt
         recorded_findings::from_status(object.status.as_ref().unwrap()).0,
     ));
     let state = BoundaryEntryState::Present {
-        object: Arc::new(object.into()),
+        object: Arc::new(object),
         field_errors: vec![],
         evidence,
         has_backend: true,
