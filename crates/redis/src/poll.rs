@@ -111,7 +111,7 @@ impl Redis {
             let result = self.poll_primary(&mut last, &on_change, &on_poll).await;
             if let Err(error) = &result {
                 on_poll(if error.voids_proof() {
-                    Ok(())
+                    Ok(None)
                 } else {
                     Err(error.to_backend())
                 });
@@ -157,7 +157,7 @@ impl Redis {
 
         let mut reported = None;
         loop {
-            on_poll(Ok(()));
+            on_poll(Ok(None));
             if self.needs_examination(&primary, &snapshot, last).await {
                 on_change(Change::Guard);
             }

@@ -15,7 +15,9 @@ use parking_lot::Mutex;
 
 use super::{
     error::StoreError,
+    fence::Owner,
     resolve::{ChannelBinding, ReferencedSecrets, ResolvedConnection, SPEC_FIELD, SecretData},
+    restore,
     weak_map::WeakMap,
 };
 
@@ -224,6 +226,29 @@ impl Connector {
 
     /// Whether the lock currently has `epochs: Database` on the API server. `None` without a cluster or a lock.
     pub async fn has_database_epochs(&self, lock: &str) -> Result<Option<bool>, StoreError> {
+        let lock = self.read_lock(lock).await?;
+        Ok(lock.map(|lock| lock.spec.has_database_epochs()))
+    }
+
+    /// Fails unless the API server shows `owner` as the [latest one](restore::is_latest_owner) of the lock. Call it after
+    /// connecting to the server, and activate on that connection. Without a cluster, every owner is the latest.
+    pub async fn confirm_owner(&self, lock: &str, owner: &Owner) -> Result<(), StoreError> {
+        let is_confirmed = match self.read_lock(lock).await? {
+            Some(lock) => restore::is_latest_owner(&lock, owner),
+            None => matches!(self.source, ConnectionSource::Given { .. }),
+        };
+
+        if is_confirmed {
+            return Ok(());
+        }
+        Err(StoreError::busy(format!(
+            "epoch {} is no longer the latest of FencedLock {lock:?}",
+            owner.epoch
+        )))
+    }
+
+    /// Reads a lock without the cache. `None` without a cluster or a lock.
+    async fn read_lock(&self, lock: &str) -> Result<Option<FencedLock>, StoreError> {
         let ConnectionSource::Secret {
             client, namespace, ..
         } = &self.source
@@ -233,13 +258,11 @@ impl Connector {
 
         let api = Api::<FencedLock>::namespaced(client.clone(), namespace);
         let response = tokio::time::timeout(READ_TIMEOUT, api.get_opt(lock)).await;
-        let object = response
+        response
             .map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?
             .map_err(|error| {
                 StoreError::unreachable(format!("FencedLock {lock:?} could not be read: {error}"))
-            })?;
-
-        Ok(object.map(|object| object.spec.has_database_epochs()))
+            })
     }
 
     /// Reads the current settings. Errors name the field, the Secret and the key, but never a value.

@@ -125,9 +125,18 @@ pub enum Change {
 /// Callback for changes that a backend detects.
 pub type ChangeCallback = Arc<dyn Fn(Change) + Send + Sync>;
 
+/// The fence of a SQL guard, as a poll has read it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PolledFence {
+    /// Its epoch, or 0. With keys, the number above which the next take's epoch will be.
+    pub epoch: u64,
+    /// Whether the operator moves it, and last did so in another incarnation of the server. It then admits no claim.
+    pub awaits_activation: bool,
+}
+
 /// Callback for the result of each poll of a store: `Ok` if the store answered, even with a refusal, and
-/// otherwise the timeout or the connection error.
-pub type PollCallback = Arc<dyn Fn(Result<(), StoreError>) + Send + Sync>;
+/// otherwise the timeout or the connection error. A boundary's fences are reported in the order in which they were read.
+pub type PollCallback = Arc<dyn Fn(Result<Option<PolledFence>, StoreError>) + Send + Sync>;
 
 /// Whether a proof attempt may wait for other work in its store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -187,7 +196,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
 
     /// Whether [`Backend::diagnose`] can show more than a proof attempt that ended early with this fault.
     fn can_diagnose(&self, fault: Option<SetupFault>) -> bool {
-        fault.is_some_and(SetupFault::follows_login)
+        fault.is_some_and(|fault| fault.follows_login() && fault != SetupFault::AwaitingRestore)
     }
 
     /// Lists everything that is wrong with the store's set-up, after a proof attempt that stopped at the first

@@ -25,6 +25,7 @@ mod public_roots;
 pub mod recent;
 pub mod replication;
 pub mod resolve;
+pub mod restore;
 pub mod scheduler;
 pub mod side_effect;
 pub mod sql_rules;
@@ -38,7 +39,7 @@ pub mod write_access;
 pub use access::{ConnectionSource, Connector};
 pub use backend::{
     Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation,
-    PollCallback, QueuedExamination, QueuedFenceRead, Recovery, Urgency, unqueued,
+    PollCallback, PolledFence, QueuedExamination, QueuedFenceRead, Recovery, Urgency, unqueued,
 };
 pub use cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest};
 pub use error::StoreError;

@@ -24,6 +24,12 @@ pub trait Rounds<M>: Send {
     /// Polls `members` out of `total`, and tells each whether the server answered. The slice may be empty.
     fn poll(&mut self, members: &[Arc<M>], total: usize) -> impl Future<Output = ()> + Send;
 
+    /// Resolves when the server answers again after the connection to it has ended, as in a restart. The next round
+    /// then begins at once. The future is dropped when a round begins.
+    fn until_reconnected(&mut self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
+
     /// Does the periodic work that must not wait for a slow round.
     fn beside_rounds(_members: &[Arc<M>]) -> impl Future<Output = ()> + Send {
         async {}
@@ -91,6 +97,7 @@ impl<K: Ord, M> Poller<K, M> {
                 biased;
                 () = sleep_until(next_round) => true,
                 () = self.joined.notified() => false,
+                () = rounds.until_reconnected() => true,
             };
         }
     }

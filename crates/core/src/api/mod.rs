@@ -66,6 +66,7 @@ pub use replication::{
 };
 pub use service_account::{InFlight, Refuse, ServiceAccountBoundary, WriteException};
 pub use write_boundary::{
-    BoundaryType, DRILL_ANNOTATION, LockRef, ProofSchedule, RiskAcceptance, SHUT_OUT_ANNOTATION,
-    WriteBoundary, WriteBoundarySpec, WritesPerEpoch, named_lock,
+    BoundaryType, DRILL_ANNOTATION, LockRef, ProofSchedule, REVOKED_FLOOR_ANNOTATION,
+    RiskAcceptance, SHUT_OUT_ANNOTATION, WriteBoundary, WriteBoundarySpec, WritesPerEpoch,
+    named_lock,
 };

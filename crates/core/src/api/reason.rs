@@ -76,6 +76,8 @@ pub enum Reason {
     FenceNotDurable,
     /// The store may have lost commits, and the lock was not recovered since.
     RecoveryRequired,
+    /// The guard is missing or incomplete, as during the load of a dump, and the operator leaves the database alone.
+    AwaitingRestore,
     /// A limit blocks the verdict, and no risk acceptance covers it.
     LimitNotAccepted,
     /// The lock that a boundary refers to does not exist.

@@ -239,6 +239,10 @@ pub const DRILL_ANNOTATION: &str = "fencedlock.dev/drill";
 /// `spec.epochFloor`, a space and the reason. Set by `fencedlock revoke` and `fencedlock recover`.
 pub const SHUT_OUT_ANNOTATION: &str = "fencedlock.dev/shut-out";
 
+/// The annotation with the last `spec.epochFloor` that `fencedlock revoke` has set. Unlike any other higher floor, that
+/// one does not end the operator's wait for a restore.
+pub const REVOKED_FLOOR_ANNOTATION: &str = "fencedlock.dev/revoked-floor";
+
 impl WriteBoundary {
     /// Returns the ID of the requested drill. Values that are empty or longer than 64 characters are ignored.
     pub fn asked_drill(&self) -> Option<&str> {

@@ -111,7 +111,7 @@ impl Rounds<Member> for MySqlRounds {
                 Some(read(member, session, server, &mut round).await)
             };
 
-            (member.on_poll)(Ok(()));
+            (member.on_poll)(Ok(None));
             match result {
                 Some(Ok((snapshot, audited))) => member.report(snapshot, audited, began),
                 Some(Err(StoreError::Refused(cause))) => {
@@ -204,7 +204,7 @@ fn refused(cause: String) -> Snapshot {
 fn fail(members: &[Arc<Member>], error: &StoreError, began: Instant) {
     for member in members {
         if let StoreError::Refused(cause) = error {
-            (member.on_poll)(Ok(()));
+            (member.on_poll)(Ok(None));
             member.report(refused(cause.to_string()), Audited::default(), began);
         } else {
             (member.on_poll)(Err(error.clone()));

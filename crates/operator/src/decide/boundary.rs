@@ -278,6 +278,7 @@ fn next_status(
         observed: observed.would_refuse.clone(),
         limits: limits(observed),
         orphaned_guards: orphaned_guards(observed, &before),
+        installed_at_floor: before.installed_at_floor,
         coverage: observed.coverage.clone().or(before.coverage),
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),

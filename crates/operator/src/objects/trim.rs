@@ -7,7 +7,9 @@
 
 use std::collections::BTreeMap;
 
-use fencedlock_core::api::{DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION};
+use fencedlock_core::api::{
+    DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, REVOKED_FLOOR_ANNOTATION, SHUT_OUT_ANNOTATION,
+};
 use fencedlock_rules::observe::counts_reset::COUNTS_RESET_ANNOTATION;
 use futures::TryStreamExt;
 use http::Request;
@@ -19,10 +21,11 @@ use serde_json::value::{RawValue, to_raw_value};
 /// kubectl, Helm and Argo CD add.
 const MAX_WHOLE_BYTES: usize = 2_048;
 /// The annotations that decisions read. Any other is missing from a large object.
-const READ_ANNOTATIONS: [&str; 4] = [
+const READ_ANNOTATIONS: [&str; 5] = [
     COUNTS_RESET_ANNOTATION,
     DRILL_ANNOTATION,
     FORGET_STANDBY_ANNOTATION,
+    REVOKED_FLOOR_ANNOTATION,
     SHUT_OUT_ANNOTATION,
 ];
 /// The characters that are kept of each. Only the reason for a shut-out has a meaning beyond the first hundred.

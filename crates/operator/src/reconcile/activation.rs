@@ -116,7 +116,7 @@ pub(crate) fn activate(
     owner: &Owner,
 ) -> Option<JobProgress<fencedlock_store::Activation>> {
     let key = key_of(boundary);
-    let backend = shard.backends.backend(boundary, None)?;
+    let backend = shard.backends.backend(boundary, Some(lock))?;
 
     let timeout = shard.settings.backend_timeout;
     let job_id = activation_id(owner, boundary);

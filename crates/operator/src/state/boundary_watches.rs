@@ -89,7 +89,7 @@ fn poll_callback(
     Arc::new(move |result| {
         let mut state = reachability.lock();
         let was_down = state.is_down();
-        let has_changed = state.record(result, Instant::now());
+        let has_changed = state.record(result.map(drop), Instant::now());
         drop(state);
 
         if has_changed && was_down {

@@ -158,7 +158,7 @@ impl PollConnection<'_> {
             Err(ExamineError::VoidsProof(error)) => {
                 for member in *unpolled {
                     member.report(Snapshot::failed(&error), None);
-                    (member.on_poll)(Ok(()));
+                    (member.on_poll)(Ok(None));
                 }
                 return Ok(());
             }
@@ -194,7 +194,7 @@ impl PollConnection<'_> {
                 Err(error) => member.report(Snapshot::failed(&error), marker),
             }
 
-            (member.on_poll)(Ok(()));
+            (member.on_poll)(Ok(None));
             *unpolled = &unpolled[1..];
         }
 

@@ -20,6 +20,8 @@ pub enum SetupFault {
     PrivilegeMissing,
     RoleMissing,
     TableMissing,
+    /// A dump may be loading, so the guard must not be installed.
+    AwaitingRestore,
 }
 
 impl SetupFault {
@@ -35,6 +37,7 @@ impl SetupFault {
             Self::PrivilegeMissing => Reason::PrivilegeMissing,
             Self::RoleMissing => Reason::RoleMissing,
             Self::TableMissing => Reason::TableMissing,
+            Self::AwaitingRestore => Reason::AwaitingRestore,
         }
     }
 
@@ -42,7 +45,7 @@ impl SetupFault {
     pub const fn follows_login(self) -> bool {
         matches!(
             self,
-            Self::PrivilegeMissing | Self::RoleMissing | Self::TableMissing
+            Self::PrivilegeMissing | Self::RoleMissing | Self::TableMissing | Self::AwaitingRestore
         )
     }
 }

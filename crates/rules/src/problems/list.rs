@@ -38,6 +38,7 @@ pub(super) fn urgency(problem: &Problem) -> Priority {
         | Reason::OperatorStopped
         | Reason::OperatorUninstalled
         | Reason::RecoveryRequired
+        | Reason::AwaitingRestore
         | Reason::StateRolledBack => Priority::Danger,
         Reason::TokenNotOrdered | Reason::CoordinatorGetsNoGrants => Priority::Unfenceable,
         Reason::SecretForbidden
