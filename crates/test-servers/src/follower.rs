@@ -22,7 +22,7 @@ impl Follower {
         let ((on_poll, polls), (on_change, changes)) = (unbounded_channel(), unbounded_channel());
         let follow = backend.follow(
             Arc::new(move |_| _ = on_change.send(())),
-            Arc::new(move |result| _ = on_poll.send(result)),
+            Arc::new(move |result| _ = on_poll.send(result.map(drop))),
         );
         let mut task = JoinSet::new();
         task.spawn(follow.unwrap());
