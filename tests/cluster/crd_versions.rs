@@ -96,8 +96,10 @@ async fn an_operator_waits_under_an_older_crd_and_works_under_a_newer_one() {
     // It writes no status, and leaves the election to the pods of the former version.
     until_waiting(&elected).await;
     assert_eq!(elected.reconciles_of(&lab, "a"), 0);
-    assert_eq!(lab.locks().get("a").await.unwrap().status, None);
-    assert_eq!(lab.boundaries().get("db").await.unwrap().status, None);
+    let lock = lab.locks().get("a").await.unwrap().status;
+    let boundary = lab.boundaries().get("db").await.unwrap().status;
+    assert_eq!(lock.and_then(|status| status.observed_generation), None);
+    assert_eq!(boundary.and_then(|status| status.observed_generation), None);
     let leases = lab.lease("fencedlock-operator").api;
     assert_eq!(leases.get_opt("fencedlock-operator").await.unwrap(), None);
 

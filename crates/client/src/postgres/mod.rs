@@ -8,9 +8,11 @@
 //! takeover.
 
 mod checks;
+mod error;
 mod forwarded;
 mod setting;
 pub mod testing;
 mod transaction;
 
-pub use transaction::{Fence, FenceError, Lock, LockError, OrderedLock};
+pub use error::{FenceError, LockError};
+pub use transaction::{Fence, Lock, OrderedLock};
