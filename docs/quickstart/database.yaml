@@ -17,7 +17,7 @@ data:
     grant create on database reports to fencedlock;              -- for its own schema
     grant report_owner to fencedlock;                            -- only a table's owner can install the guard
     grant worker to fencedlock;                                  -- it checks the guard as this role
-    grant pg_monitor, pg_signal_backend to fencedlock;           -- to inspect standbys, and to end a former owner's transaction
+    grant pg_read_all_stats, pg_signal_backend to fencedlock;    -- to find and end a former owner's transaction
 ---
 apiVersion: v1
 kind: Pod

@@ -138,7 +138,7 @@ create role ledger_owner; create role ledger_app login password 'ledger_app'; cr
 create table bookings (statement text primary key, booked_by text);
 alter table bookings owner to ledger_owner; grant select, insert, update, delete on bookings to ledger_app;
 grant create on database ledger to fencedlock;
-grant ledger_owner, ledger_app, pg_monitor, pg_signal_backend to fencedlock;
+grant ledger_owner, ledger_app, pg_read_all_stats, pg_signal_backend to fencedlock;
 SQL
 kubectl create secret generic ledger-db --from-literal=url="postgresql://fencedlock:fencedlock@127.0.0.1:$port/ledger" > /dev/null
 kubectl create role fencedlock-secrets --verb=get --resource=secrets --resource-name=ledger-db > /dev/null

@@ -19,7 +19,7 @@ pub(super) fn postgres(
         grants.extend(for_triggers(operator, proposal, catalogue));
     }
     grants.push(format!(
-        "pg_monitor, or else pg_read_all_stats, and pg_signal_backend to {operator:?}"
+        "pg_read_all_stats and pg_signal_backend to {operator:?}"
     ));
     grants
 }

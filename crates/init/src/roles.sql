@@ -12,12 +12,6 @@ begin
   -- For the schema fencedlock.
   execute format('grant connect, create on database %I to %I', current_database(), operator);
 @triggers@
-  -- To inspect standbys, and to end a former owner's open transaction.
-  begin
-    execute format('grant pg_monitor to %I', operator);
-  exception when insufficient_privilege then
-    -- This part of it shows the standbys, but not which of them a new primary was.
-    execute format('grant pg_read_all_stats to %I', operator);
-  end;
-  execute format('grant pg_signal_backend to %I', operator);
+  -- To find a former owner's open transaction, and to end it unless it is committing.
+  execute format('grant pg_read_all_stats, pg_signal_backend to %I', operator);
 end $do$;

@@ -8,6 +8,7 @@ use fencedlock_store::{
     Backend, ConnectionSource, Connector, PermissionReader, Store, StoreContext,
     blocked::BlockedActivations,
     manual_guard::ManualGuard,
+    restore::GuardHistory,
     worker_command::{ClaimDelivery, WorkerCommand, WorkerGrant},
 };
 use futures::FutureExt;
@@ -82,6 +83,7 @@ impl Store for PostgresStore {
 
         Some(Arc::new(
             guarded
+                .with_history(GuardHistory::of(boundary, lock))
                 .accepting(boundary.spec.accept_side_effects.clone())
                 .with_database(database)
                 .with_timers(context.timers),

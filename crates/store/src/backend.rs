@@ -54,6 +54,8 @@ pub struct ExamineRequest {
     pub pods_in: Option<String>,
     /// The party that moves the fence.
     pub moved_by: MovedBy,
+    /// Whether a command waits for the result, and needs the fence even if the proof ends early.
+    pub is_drill: bool,
 }
 
 /// The party that moves a boundary's fence.

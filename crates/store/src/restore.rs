@@ -77,3 +77,38 @@ pub fn is_latest_owner(lock: &FencedLock, owner: &Owner) -> bool {
             (recorded.epoch, &recorded.holder) == (owner.epoch, &owner.holder)
         })
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn history(status: &Value, floor: u64, revoked_floor: &str) -> GuardHistory {
+        let boundary = json!({"metadata": {}, "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}, "status": status});
+        let lock = json!({"metadata": {"annotations": {REVOKED_FLOOR_ANNOTATION: revoked_floor}}, "spec": {
+            "class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "a"}}, "epochFloor": floor}});
+
+        GuardHistory::of(
+            &serde_json::from_value(boundary).unwrap(),
+            Some(&serde_json::from_value(lock).unwrap()),
+        )
+    }
+
+    #[test]
+    fn only_a_floor_that_no_revocation_has_set_ends_the_wait() {
+        let installed = json!({"installedAtFloor": 5});
+        assert_eq!(history(&installed, 5, ""), GuardHistory::Installed);
+        assert_eq!(history(&installed, 9, "9"), GuardHistory::Installed);
+        assert_eq!(history(&installed, 10, "9"), GuardHistory::Recovering);
+    }
+
+    #[test]
+    fn a_stored_status_shows_an_installation_by_its_fence() {
+        assert_eq!(history(&json!({}), 9, ""), GuardHistory::New);
+        assert_eq!(
+            history(&json!({"fence": {"epoch": 1}}), 9, ""),
+            GuardHistory::Installed
+        );
+    }
+}

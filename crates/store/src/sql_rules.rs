@@ -52,7 +52,7 @@ pub fn never_pauses(service: &str) -> String {
 }
 
 /// What to report of an interrupted proof attempt. A fence that differs from the lock's owner is always reported,
-/// because it must be raised even if another check failed.
+/// because it must be raised even if another check failed. So is one that workers move, if a command asks for it.
 pub fn keep_partial(
     request: &ExamineRequest,
     examination: &Examination,
@@ -62,6 +62,9 @@ pub fn keep_partial(
         (Some(fence), Some(owner))
             if (fence.epoch, &fence.holder) != (owner.epoch, &owner.holder) =>
         {
+            KeepPartial::Always
+        }
+        (Some(_), _) if request.is_drill && request.moved_by.floor().is_some() => {
             KeepPartial::Always
         }
         _ => KeepPartial::OnlyFindings { has_guard },

@@ -163,8 +163,8 @@ pub struct Db {
     pub writer: String,
 }
 
-/// Long enough that the operator is seen to disconnect between two polls.
-pub const POLL_PERIOD: std::time::Duration = std::time::Duration::from_secs(2);
+/// The time between two polls in tests.
+pub const POLL_PERIOD: std::time::Duration = std::time::Duration::from_secs(1);
 
 static COUNT: AtomicU32 = AtomicU32::new(0);
 

@@ -8,6 +8,8 @@
 #   crash   end it as a power failure does, and start it again
 #   stop, start
 #   reload  read its settings again
+#   copy    shut it down, copy its files, and start it again
+#   revert  end it, and start it from that copy
 #   standby DIRECTORY   start a streaming standby of it there; prints `ready PORT`
 #   promote             make that standby a primary, after this server was ended for good
 #   upgrade MAJOR       upgrade it with pg_upgrade to that later version
@@ -76,6 +78,8 @@ echo "ready $own"
 
 answer() { if "$@"; then echo ok; else echo failed; fi; }
 crash() { stop "$data" immediate && start "$data" "$own"; }
+cold_copy() { stop "$data" fast && as cp -a "$data" "$data.copy" && start "$data" "$own"; }
+revert() { stop "$data" immediate && rm -rf "$data" && as cp -a "$data.copy" "$data" && start "$data" "$own"; }
 reload() { as "$bin/pg_ctl" --pgdata="$data" --silent reload > /dev/null 2>&1; }
 copy() { # copy DIRECTORY: prints the port that it serves on.
   local attempt other begin="pg_backup_start('standby', true)" end='pg_backup_stop()'
@@ -111,7 +115,8 @@ upgrade() { # upgrade MAJOR
 }
 while read -r command argument; do
   case $command in
-    crash | reload | promote) answer "$command" ;;
+    crash | reload | promote | revert) answer "$command" ;;
+    copy) answer cold_copy ;;
     upgrade) answer upgrade "$argument" ;;
     stop) answer stop "$data" immediate ;;
     start) answer start "$data" "$own" ;;

@@ -1,19 +1,24 @@
 //! Identifies the server, database and tables of a proof, and checks their durability.
 
-use std::time::Instant;
-
 use fencedlock_core::{api::LimitName, util::digest::hash};
 use fencedlock_rules::findings::finding::Finding;
-use fencedlock_store::{
-    Replication, StoreError,
-    log_position::{LogPosition, LogRanges, Origin},
-    replication::ReplicationLog,
-    sql_rules,
-};
+use fencedlock_store::{StoreError, sql_rules};
+use postgres_protocol::escape::escape_literal;
 use tokio_postgres::Row;
 
 use super::standbys;
-use crate::{Session, connection::catch, guard::InstalledGuard};
+use crate::{
+    Session,
+    connection::catch,
+    guard::{Epochs, GuardTemplate, InstalledGuard},
+};
+
+/// What keeps former owners out.
+#[derive(Clone, Copy)]
+pub(crate) enum Subject<'a> {
+    Guard(&'a GuardTemplate),
+    ConditionalUpdate,
+}
 
 /// The server's identity and durability.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,89 +40,53 @@ pub(crate) struct ServerState {
 /// The ways in which the server may lose a commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Risks {
-    in_crash: bool,
-    replication: Replication,
-    /// See [`ReplicationLog::setbacks`].
-    setbacks: u64,
+    has_unsafe_storage: bool,
+    has_asynchronous_commits: bool,
+    has_lagging_standby: bool,
 }
 
 impl Risks {
-    pub(crate) const fn is_empty(&self) -> bool {
-        !self.in_crash && !self.replication.is_at_risk
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    fn new(server: &Row, lagging_standby: Option<&Finding>) -> Self {
+        Self {
+            has_unsafe_storage: disabled_storage_setting(server).is_some(),
+            has_asynchronous_commits: server.get::<_, &str>("synchronous_commit") == "off",
+            has_lagging_standby: lagging_standby.is_some(),
+        }
     }
 }
 
 /// Reads only the risks, which can change without a trace in the catalogue.
-pub(crate) async fn risks(session: &Session, log: &ReplicationLog) -> Result<Risks, StoreError> {
+pub(crate) async fn risks(session: &Session) -> Result<Risks, StoreError> {
     let row = session
         .prepared_one(include_str!("../queries/server.sql"), &[])
         .await?;
-    let (timeline, _) = timeline(session).await?;
-    let (replication, _) = read_replication(session, &row, &timeline, log).await?;
-    Ok(Risks {
-        in_crash: unsafe_setting(&row).is_some(),
-        replication,
-        setbacks: log.setbacks(),
-    })
+    Ok(Risks::new(&row, standbys::limit(session).await?.as_ref()))
 }
 
-/// Reads the server's replication and the limits that follow from it, and adds the reading to `log`.
-async fn read_replication(
+/// What follows if the server loses commits in a failover. `None` if nothing does, because the guard then refuses every
+/// earlier claim.
+async fn effect_of_loss(
     session: &Session,
-    server: &Row,
-    timeline: &str,
-    log: &ReplicationLog,
-) -> Result<(Replication, Vec<Finding>), StoreError> {
-    let began = Instant::now();
-    let system = server.get("system");
-    let position = position(session, system, timeline).await?;
-    let (mut replication, mut limits) = standbys::read(session, identity(system, timeline)).await?;
-
-    add_limit(&mut limits, storage_limit(server));
-    replication.is_at_risk = !limits.is_empty();
-    log.record(began, replication.clone(), position);
-    Ok((replication, limits))
-}
-
-fn identity(system: &str, timeline: &str) -> String {
-    format!("system {system}, timeline {timeline}")
-}
-
-/// The end of the server's WAL, and the point at which it left the previous timeline. `None` if it tells neither.
-async fn position(
-    session: &Session,
-    system: &str,
-    timeline: &str,
-) -> Result<Option<LogPosition>, StoreError> {
-    // A promoted server keeps the position at which its recovery ended. One that has replayed nothing reports NULL.
-    // Patroni restarts a primary as a standby, which receives nothing, and replays no transaction after a clean shutdown.
-    let expression = "concat_ws(' ', case when pg_last_wal_receive_lsn() is not null then 'replication' \
-        when pg_last_xact_replay_timestamp() is null then 'restart' else 'archive' end, \
-        pg_current_wal_flush_lsn() - '0/0', pg_last_wal_replay_lsn() - '0/0')";
-    let answer = catch::evaluate(session, expression)
-        .await?
-        .unwrap_or_default();
-
-    let mut words = answer.split(' ');
-    let origin = match words.next() {
-        Some("restart") => Origin::Restart,
-        Some("replication") => Origin::Replication,
-        _ => Origin::Archive,
+    subject: Subject<'_>,
+) -> Result<Option<&'static str>, StoreError> {
+    let Subject::Guard(template) = subject else {
+        return Ok(Some("A former owner's update could then succeed"));
     };
+    if template.epochs == Epochs::Tokens {
+        return Ok(Some(
+            "A late worker could then take the fence with its old token",
+        ));
+    }
 
-    let mut offsets = words.filter_map(|offset| offset.parse::<u64>().ok());
-    let (Some(flushed), Ok(number)) = (offsets.next(), u32::from_str_radix(timeline, 16)) else {
-        return Ok(None);
-    };
-
-    let own = (identity(system, timeline), 0..=flushed);
-    let previous = identity(system, &format!("{:08X}", number.saturating_sub(1)));
-    let replayed = offsets.next().map(|replayed| (previous, 0..=replayed));
-    Ok(Some(LogPosition {
-        committed: LogRanges::from_iter([own.clone()]),
-        history: replayed.into_iter().chain([own]).collect(),
-        origin,
-    }))
+    let prefix = escape_literal(&template.names.claim_prefix());
+    let ledger = session
+        .query_opt(include_str!("../queries/ledger_of_lock.sql"), &[&prefix])
+        .await?;
+    Ok(ledger.map(|_| "The lock's ledger could then lose the record of a request that was sent"))
 }
 
 /// The first setting that is off, and that protects commits on ordinary storage.
@@ -128,9 +97,11 @@ fn disabled_storage_setting(server: &Row) -> Option<&'static str> {
 }
 
 /// Describes the first setting under which a crash may lose a commit, and which the user can change.
-fn unsafe_setting(server: &Row) -> Option<String> {
+fn unsafe_setting(server: &Row, subject: Subject<'_>) -> Option<String> {
     let storage = disabled_storage_setting(server).filter(|_| !server.get::<_, bool>("is_managed"));
-    let commits = (server.get::<_, &str>("synchronous_commit") == "off")
+    // Activations, takes and the ledger commit synchronously whatever this setting says.
+    let commits = (matches!(subject, Subject::ConditionalUpdate)
+        && server.get::<_, &str>("synchronous_commit") == "off")
         .then_some("synchronous_commit (server, database or the operator's role)");
     Some(format!(
         "{} is off, so a crash may roll back the fence: turn it on",
@@ -151,51 +122,51 @@ fn storage_limit(server: &Row) -> Option<Finding> {
     ))
 }
 
-/// A status lists each limit once, so two causes share one entry.
-fn add_limit(limits: &mut Vec<Finding>, limit: Option<Finding>) {
-    let Some(limit) = limit else { return };
-    match limits.iter_mut().find(|other| other.reason == limit.reason) {
-        Some(other) => {
-            *other = Finding {
-                message: format!("{}; also: {}", limit.message, other.message),
-                ..limit
-            }
-        }
-        None => limits.push(limit),
-    }
+/// The limit `FailoverMayForget`, if commits can be lost and that matters. Its two causes share one entry.
+async fn failover_limit(
+    session: &Session,
+    subject: Subject<'_>,
+    causes: [Option<Finding>; 2],
+) -> Result<Option<Finding>, StoreError> {
+    let limit = causes
+        .into_iter()
+        .flatten()
+        .reduce(|first, second| Finding {
+            message: format!("{}; also: {}", first.message, second.message),
+            ..first
+        });
+    let Some(limit) = limit else { return Ok(None) };
+
+    Ok(effect_of_loss(session, subject)
+        .await?
+        .map(|effect| Finding {
+            message: format!("{}. {effect}", limit.message),
+            ..limit
+        }))
 }
 
 pub(crate) async fn inspect(
     session: &Session,
     installed: &InstalledGuard,
-    log: &ReplicationLog,
+    subject: Subject<'_>,
 ) -> Result<ServerState, StoreError> {
-    let (timeline, timeline_note) = timeline(session).await?;
     let row = session
         .prepared_one(include_str!("../queries/server.sql"), &[])
         .await?;
+    let identity = proof_identity(&row, &timeline(session).await?, installed);
 
-    let identity = proof_identity(&row, &timeline, installed);
-
-    let (replication, limits) = read_replication(session, &row, &timeline, log).await?;
-    let setting = unsafe_setting(&row);
-    let risks = Risks {
-        in_crash: setting.is_some(),
-        replication,
-        setbacks: log.setbacks(),
-    };
-    let not_durable = setting.or_else(|| unlogged_fence(installed));
+    let standby = standbys::limit(session).await?;
+    let risks = Risks::new(&row, standby.as_ref());
+    let limits =
+        Vec::from_iter(failover_limit(session, subject, [storage_limit(&row), standby]).await?);
+    let not_durable = unsafe_setting(&row, subject).or_else(|| unlogged_fence(installed));
 
     let prepared: i32 = row.get("max_prepared");
     let note = format!(
         "max_prepared_transactions is {prepared}, and a former owner's prepared transaction must be \
          resolved manually"
     );
-    let notes = (prepared > 0)
-        .then_some(note)
-        .into_iter()
-        .chain(timeline_note)
-        .collect();
+    let notes = Vec::from_iter((prepared > 0).then_some(note));
     let service_note = row
         .get::<_, Option<&str>>("pausing_service")
         .map(sql_rules::never_pauses);
@@ -249,35 +220,9 @@ fn unlogged_fence(installed: &InstalledGuard) -> Option<String> {
     })
 }
 
-/// Returns the timeline, which changes on failover, and a note if it is uncertain: a hosted server may refuse
-/// the query.
-async fn timeline(session: &Session) -> Result<(String, Option<String>), StoreError> {
-    let refused = match catch::evaluate(
-        session,
-        "substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)",
-    )
-    .await?
-    {
-        Ok(timeline) => return Ok((timeline, None)),
-        Err(refused) => refused,
-    };
-
-    // The control file knows of a new timeline only after the first checkpoint on it.
-    let from_checkpoint = catch::evaluate(
-        session,
-        "(select upper(lpad(to_hex(timeline_id), 8, '0')) from pg_control_checkpoint())",
-    )
-    .await?;
-    let (timeline, noticed) = match from_checkpoint {
-        Ok(timeline) => (timeline, "at its first checkpoint"),
-        Err(_) => ("unknown".to_owned(), "only if the fence decreases"),
-    };
-
-    Ok((
-        timeline,
-        Some(format!(
-            "the server does not expose its timeline ({refused}), so the operator detects a failover \
-             {noticed}"
-        )),
-    ))
+/// The timeline, which tells a promoted standby from its former primary. A hosted server may refuse the query.
+async fn timeline(session: &Session) -> Result<String, StoreError> {
+    let timeline = "substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)";
+    let answer = catch::evaluate(session, timeline).await?;
+    Ok(answer.unwrap_or_else(|_| "unknown".to_owned()))
 }

@@ -1,9 +1,9 @@
-//! Finds standbys that could be promoted without the last activation. The pure function [`risk`]
+//! Finds standbys that could be promoted without the last commits. The pure function [`risk`]
 //! evaluates them.
 
 use fencedlock_core::api::LimitName;
 use fencedlock_rules::findings::finding::Finding;
-use fencedlock_store::{Replication, StoreError, replication::ConnectedStandby};
+use fencedlock_store::StoreError;
 
 use crate::Session;
 
@@ -25,12 +25,8 @@ const CLOUDNATIVEPG_REMEDY: &str = "In the CloudNativePG Cluster, set spec.postg
     number of standbys. Or set failoverQuorum: true there, which the operator cannot verify, and accept the limit \
     in spec.riskAcceptance.covers";
 
-/// Reads the server's replication. Also returns the limit `FailoverMayForget` if a standby could
-/// be promoted without the last activation.
-pub(crate) async fn read(
-    session: &Session,
-    server: String,
-) -> Result<(Replication, Vec<Finding>), StoreError> {
+/// Returns the limit `FailoverMayForget` if a connected standby could be promoted without the last commits.
+pub(crate) async fn limit(session: &Session) -> Result<Option<Finding>, StoreError> {
     let sql = include_str!("../queries/replication_clients.sql");
     let rows = session.prepared(sql, &[]).await?;
     let receivers: Vec<_> = rows
@@ -48,32 +44,17 @@ pub(crate) async fn read(
         .await?;
     let names: &str = settings.get("names");
 
-    let standbys = receivers
-        .iter()
-        .filter(|receiver| receiver.replays && !receiver.is_unpromotable);
-    let standbys = standbys.map(|standby| ConnectedStandby {
-        name: standby.name.clone(),
-        is_at_risk: risk(standby, names, &receivers).is_some(),
-    });
     let risk = lagging_standby(names, &receivers);
-    let replication = Replication {
-        server,
-        is_renamed_by_restart: false,
-        own_name: settings.get("own"),
-        standbys: standbys.collect(),
-        is_at_risk: risk.is_some(),
-    };
 
     let remedy = settings
         .get::<_, bool>("is_cloudnativepg")
         .then_some(CLOUDNATIVEPG_REMEDY);
-    let limit = risk.map(|risk| match remedy {
+    Ok(risk.map(|risk| match remedy {
         Some(remedy) => {
             Finding::limit_with_remedy(LimitName::FailoverMayForget, format!("{risk}. {remedy}"))
         }
         None => Finding::limit(LimitName::FailoverMayForget, risk),
-    });
-    Ok((replication, limit.into_iter().collect()))
+    }))
 }
 
 /// Describes the first standby that may lack a commit. `names` is `synchronous_standby_names`.
@@ -81,7 +62,7 @@ fn lagging_standby(names: &str, receivers: &[ReplicationClient]) -> Option<Strin
     receivers.iter().find_map(|receiver| {
         let reason = risk(receiver, names, receivers)?;
         Some(format!(
-            "standby {:?} {reason}, so it may lack the last activation when it is promoted",
+            "standby {:?} {reason}, so it may lack the last commits when it is promoted",
             receiver.name
         ))
     })
@@ -112,7 +93,7 @@ fn risk(
         Some("potential") => Some("is only next in line to be synchronous".to_owned()),
         Some(_) => Some("is asynchronous".to_owned()),
         None => Some(
-            "may be asynchronous (grant pg_monitor to the operator's role so that it can check)"
+            "may be asynchronous (grant pg_read_all_stats to the operator's role so that it can check)"
                 .to_owned(),
         ),
     }
@@ -178,7 +159,7 @@ mod tests {
                 vec![standby("a", "quorum"), standby("c", "async")],
                 "\"c\" is asynchronous",
             ),
-            ("", vec![hidden], "grant pg_monitor"),
+            ("", vec![hidden], "grant pg_read_all_stats"),
         ] {
             let finding = lagging_standby(names, &receivers).unwrap_or_default();
             assert!(finding.contains(expected), "{names}: {finding}");

@@ -17,8 +17,6 @@ use fencedlock_store::{
     proof::{
         ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, profile_limits, run,
     },
-    replication::Reading,
-    replication::ReplicationLog,
     scheduler::{Schedulers, Work},
 };
 use futures::{FutureExt, future::BoxFuture};
@@ -240,7 +238,7 @@ impl Conditional {
         );
 
         // A server that hides its standbys must not hide the other problems.
-        match server::inspect(&session, &installed, &ReplicationLog::default()).await {
+        match server::inspect(&session, &installed, server::Subject::ConditionalUpdate).await {
             Ok(server) => {
                 findings.add(&FindingReason::NotDurable, server.not_durable);
                 findings.extend(server.limits);
@@ -332,7 +330,8 @@ impl Conditional {
         statement: &Statement,
         examination: &mut Examination,
     ) -> Result<Option<String>, StoreError> {
-        let server = server::inspect(session, installed, &self.database.poller.replication).await?;
+        let server =
+            server::inspect(session, installed, server::Subject::ConditionalUpdate).await?;
         examination.server = server.identity;
 
         let risks = Digests {
@@ -551,9 +550,5 @@ impl Backend for Conditional {
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {
         self.database.pool.tenant.timeout_error(timeout)
-    }
-
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
-        self.database.poller.replication.after(since)
     }
 }

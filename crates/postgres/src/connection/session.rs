@@ -33,6 +33,8 @@ pub struct Session {
     pub client: tokio_postgres::Client,
     /// Set when the server sends a warning.
     pub warned: Arc<AtomicBool>,
+    /// Cancelled when the connection has ended.
+    pub(crate) ended: CancellationToken,
     pub(crate) opened_at: Instant,
     /// The role that logged in.
     pub user: String,
@@ -123,7 +125,10 @@ impl Session {
 
         let warning_flag = Arc::clone(&warned);
         let dropped = open.clone();
+        let ended = CancellationToken::new();
+        let end_on_drop = ended.clone().drop_guard();
         tokio::spawn(async move {
+            let _end_on_drop = end_on_drop;
             let drive = async {
                 while let Some(Ok(message)) =
                     poll_fn(|context| connection.poll_message(context)).await
@@ -153,6 +158,7 @@ impl Session {
         Self {
             client,
             warned,
+            ended,
             opened_at: Instant::now(),
             user: String::new(),
             server_start: String::new(),

@@ -13,7 +13,10 @@ use fencedlock_core::epoch::{Epoch, Holder};
 use fencedlock_store::{Activation, Fence, StoreError, terminations::TerminationLog};
 use tokio_postgres::{IsolationLevel, Row, Transaction, error::SqlState, types::Type};
 
-use super::names::{HOME, ObjectNames, SCHEMA};
+use super::{
+    incarnation,
+    names::{HOME, ObjectNames, SCHEMA},
+};
 use crate::{Session, guard, sql_error};
 
 /// How long one attempt waits for open write transactions. New writers queue behind it, and proceed between
@@ -41,6 +44,8 @@ pub(crate) struct Takeover<'a> {
     /// How long they may stay open. Those that the guard has admitted are then terminated and rolled back.
     pub(crate) patience: Duration,
     pub(crate) terminations: &'a TerminationLog,
+    /// The only incarnation in which the fence may move. A connection outlasts the load of a dump.
+    pub(crate) incarnation: Option<i64>,
 }
 
 impl Takeover<'_> {
@@ -61,7 +66,9 @@ pub(crate) async fn activate(
         names, patience, ..
     } = *takeover;
     let argument = Some(holder.map_or("", Holder::as_str));
-    if let Some(outcome) = attempt(session, names, epoch, argument, takeover.first_wait()).await? {
+    if let Some(outcome) =
+        attempt(session, takeover, epoch, argument, takeover.first_wait()).await?
+    {
         return Ok(outcome);
     }
 
@@ -108,7 +115,7 @@ pub(crate) async fn void_claims(
     let Takeover {
         names, patience, ..
     } = *takeover;
-    if let Some(outcome) = attempt(session, names, floor, None, takeover.first_wait()).await? {
+    if let Some(outcome) = attempt(session, takeover, floor, None, takeover.first_wait()).await? {
         return Ok(outcome);
     }
 
@@ -118,7 +125,7 @@ pub(crate) async fn void_claims(
     }
 
     // If another replica has voided the claims meanwhile, these transactions belong to later owners.
-    if let Some(outcome) = attempt(session, names, floor, None, Duration::ZERO).await? {
+    if let Some(outcome) = attempt(session, takeover, floor, None, Duration::ZERO).await? {
         return Ok(outcome);
     }
 
@@ -135,7 +142,7 @@ async fn force(
 ) -> Result<Activation, StoreError> {
     let names = takeover.names;
     let survivor = terminate(session, takeover, blocking).await?;
-    match attempt(session, names, epoch, holder, ATTEMPT_TIMEOUT).await? {
+    match attempt(session, takeover, epoch, holder, ATTEMPT_TIMEOUT).await? {
         Some(outcome) => Ok(outcome),
         None => Ok(Activation::Blocked(match survivor {
             Some(survivor) => survivor,
@@ -190,7 +197,9 @@ async fn commit_and_confirm(
 /// `spec.epochFloor`.
 async fn attempt(
     session: &mut Session,
-    names: &ObjectNames,
+    &Takeover {
+        names, incarnation, ..
+    }: &Takeover<'_>,
     epoch: Epoch,
     holder: Option<&str>,
     wait: Duration,
@@ -213,19 +222,28 @@ async fn attempt(
     transaction.batch_execute(&settings).await.map_err(sql)?;
 
     let call = format!(
-        "select {}($1, $2) as outcome, {IS_SYNCHRONOUS} as is_synchronous",
-        names.object("activate")
+        "select {}($1, $2) as outcome, {IS_SYNCHRONOUS} as is_synchronous where $3 is null or $3 = {}",
+        names.object("activate"),
+        incarnation::here(names)
     );
     let number = i64::try_from(epoch.get()).unwrap_or(i64::MAX);
-    let (outcome, is_synchronous): (String, bool) = match transaction
-        .query_typed_one(&call, &[(&number, Type::INT8), (&holder, Type::TEXT)])
+    let row = match transaction
+        .query_typed(
+            &call,
+            &[
+                (&number, Type::INT8),
+                (&holder, Type::TEXT),
+                (&incarnation, Type::INT8),
+            ],
+        )
         .await
     {
         Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => return Ok(None),
-        outcome => outcome
-            .map(|row| (row.get("outcome"), row.get("is_synchronous")))
-            .map_err(sql)?,
+        rows => rows.map_err(sql)?.pop(),
     };
+    let row =
+        row.ok_or_else(|| StoreError::busy("the database was restored during the activation"))?;
+    let (outcome, is_synchronous): (String, bool) = (row.get("outcome"), row.get("is_synchronous"));
 
     if is_synchronous {
         if outcome == "unchanged" {

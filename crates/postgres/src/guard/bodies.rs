@@ -151,6 +151,11 @@ impl GuardTemplate {
                 true,
                 include_str!("../sql/fragments/count_refused_take.plpgsql"),
             ),
+            "@readmit@" => (true, include_str!("../sql/fragments/readmit.plpgsql")),
+            "@refuse_earlier_incarnation@" => (
+                true,
+                include_str!("../sql/fragments/refuse_earlier_incarnation.plpgsql"),
+            ),
             "@terminate@" => (true, include_str!("../sql/fragments/terminate.plpgsql")),
             "@await_enforce@" => (true, AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),

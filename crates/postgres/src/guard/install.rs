@@ -7,7 +7,7 @@ use fencedlock_core::{
     util::sql::render,
 };
 use fencedlock_rules::SetupFault;
-use fencedlock_store::{StoreError, error::Cause};
+use fencedlock_store::{StoreError, error::Cause, restore::GuardHistory};
 use postgres_protocol::escape::escape_identifier;
 use tokio_postgres::{GenericClient, Row, Transaction, error::SqlState, types::Oid};
 
@@ -18,6 +18,7 @@ use super::{
     layout::{Layout, nullable_text},
     names::{self, SCHEMA, TAKE},
     opening, read,
+    restore::{self, LoadState},
     tables::{GuardedTable, KeyCheck},
     template::{GuardTemplate, grant_schema_usage},
     transaction::{LOCK_TIMEOUT, begin},
@@ -71,20 +72,27 @@ impl From<&tokio_postgres::Error> for InstallError {
 /// Installs or upgrades the guard in one transaction, so the previous guard applies until the commit. No
 /// write begun under a weaker guard, or none, is still open afterwards, except on the tables that are left to
 /// [`attach_deferred`]. A declaration older than the installed generation is stale and is refused, unless
-/// that generation is `lost_generation`.
+/// that generation is `lost_generation`. So is an installation while a dump may be loading.
 pub(crate) async fn install(
     session: &mut Session,
     template: &GuardTemplate,
     declaration: &Declaration,
     lost_generation: Option<i64>,
+    history: GuardHistory,
 ) -> Result<(), InstallError> {
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let statements = session.statements();
     let transaction = begin(session).await.map_err(sql)?;
 
-    let before = read(
-        Reader::within(&transaction).with_statements(&statements),
-        template,
+    let reader = Reader::within(&transaction).with_statements(&statements);
+    let before = read(reader, template).await?;
+    let load = LoadState::read(reader, &template.names).await?;
+    restore::require_no_load(
+        reader,
+        (&template.names, declaration),
+        history,
+        &load,
+        &before,
     )
     .await?;
     if let Some(later) = before

@@ -30,8 +30,12 @@ pub(crate) struct FenceRecord {
     pub epoch: i64,
     /// The claim that the guard admits.
     pub claim: Option<String>,
-    /// The epoch in its sequence, 0 when it was never set.
+    /// The epoch in its sequence, 0 when it was never set. With keys, it anticipates the skip of a new incarnation.
     pub(crate) sequence_epoch: i64,
+    /// The number of the present incarnation; `None` for a guard of an earlier version.
+    pub(crate) incarnation: Option<i64>,
+    /// Whether the fence was last moved in another incarnation, so that it admits no claim.
+    pub(crate) is_from_other_incarnation: bool,
     pub refused: i64,
     /// The last refused writer; `None` if there was none, or an earlier version counted it.
     pub last_refused: Option<RefusedWriter>,
@@ -230,6 +234,11 @@ impl FenceRecord {
             .then_some(self.generation)
     }
 
+    /// Whether only the operator moves the fence, for the owners of a Lease.
+    pub(crate) const fn is_moved_by_operator(&self) -> bool {
+        !self.takes.are_enabled && self.keys.is_none()
+    }
+
     /// Whether all claims and tickets from before this floor are void, in a guard with keys.
     pub(crate) fn has_applied_floor(&self, floor: Epoch) -> bool {
         u64::try_from(self.epoch).is_ok_and(|applied| applied >= floor.get())
@@ -403,7 +412,7 @@ impl InstalledGuard {
 
     /// Whether a table that is declared by name took the place of a guarded one. A table without a trigger is
     /// new instead, if it did not exist at installation or every guarded table is still there.
-    fn is_a_table_replaced(&self, record: &FenceRecord) -> bool {
+    pub(super) fn is_a_table_replaced(&self, record: &FenceRecord) -> bool {
         let awaited = record
             .guarded
             .iter()
@@ -622,6 +631,8 @@ mod tests {
             sequence_epoch: 7,
             refused: 0,
             last_refused: None,
+            incarnation: Some(1),
+            is_from_other_incarnation: false,
             nonce: "n".into(),
             boundary_uid: "uid".into(),
             generation: 1,

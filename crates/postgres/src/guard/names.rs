@@ -61,7 +61,7 @@ pub(crate) const RELATIONS: [&str; 9] = [
     "refused_takes",
 ];
 /// The relations that only some guards have, or only those of later versions.
-pub(crate) const OPTIONAL_RELATIONS: [&str; 7] = [
+pub(crate) const OPTIONAL_RELATIONS: [&str; 9] = [
     "claim_seen",
     "last_claim",
     "keys",
@@ -69,7 +69,13 @@ pub(crate) const OPTIONAL_RELATIONS: [&str; 7] = [
     OPENED,
     HOME,
     TERMINATED,
+    INCARNATION,
+    SKIPPED_TO,
 ];
+/// The sequence with the number of the last incarnation in which the fence was moved.
+pub(crate) const INCARNATION: &str = "incarnation";
+/// The sequence with the epoch to which the first take of a key in that incarnation has skipped.
+pub(crate) const SKIPPED_TO: &str = "skipped_to";
 /// The sequence that counts the sessions that takes have terminated, until the operator reports them.
 pub(crate) const TERMINATED: &str = "terminated";
 /// The sequence that tells whether the guard admits writes without a claim.

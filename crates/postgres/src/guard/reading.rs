@@ -10,8 +10,12 @@ use tokio_postgres::Row;
 
 use super::{
     check_protocol::SharedChecks,
+    incarnation,
     installed::{FenceRecord, InstalledGuard, KeyState, OPEN, OpenState, RefusedWriter, TakeState},
-    names::{FUNCTIONS, HOME, OPENED, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE, TERMINATED},
+    names::{
+        FUNCTIONS, HOME, INCARNATION, OPENED, ObjectNames, ROLE_SEQUENCES, SCHEMA, SKIPPED_TO,
+        TAKE, TERMINATED,
+    },
     tables::{self, GuardedTable},
     template::{GuardTemplate, OPTIONAL_FUNCTIONS},
 };
@@ -162,6 +166,8 @@ async fn complete_record(
         epoch: row.get("epoch"),
         claim: row.get("claim"),
         sequence_epoch: row.get("sequence_epoch"),
+        incarnation: row.get("incarnation"),
+        is_from_other_incarnation: row.get("is_from_other_incarnation"),
         refused: row.get("refused"),
         nonce: row.get("nonce"),
         boundary_uid: row.get("declared"),
@@ -208,6 +214,8 @@ fn record_sequences(names: &ObjectNames) -> Vec<String> {
         "claim_seen",
         "last_claim",
         OPENED,
+        INCARNATION,
+        SKIPPED_TO,
     ]
     .into_iter()
     .chain(ROLE_SEQUENCES)
@@ -217,7 +225,12 @@ fn record_sequences(names: &ObjectNames) -> Vec<String> {
 
 /// The query for the fence's row and the values of its sequences.
 fn record_query(names: &ObjectNames) -> String {
-    let mut values = vec![("@fence@".to_owned(), names.object("fence"))];
+    let mut values = vec![
+        ("@fence@".to_owned(), names.object("fence")),
+        ("@sequence_epoch@".to_owned(), incarnation::epoch(names)),
+        ("@here@".to_owned(), incarnation::here(names)),
+        ("@has_ended@".to_owned(), incarnation::has_ended(names)),
+    ];
     values.extend(
         [
             "epoch",

@@ -12,7 +12,10 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::{
     checked, install,
     installed::MANUAL_GENERATION,
-    names::{CONDITION, HOME, KEY_FUNCTIONS, OPENED, ROLE_SEQUENCES, SCHEMA, SWEEP, TERMINATED},
+    names::{
+        CONDITION, HOME, INCARNATION, KEY_FUNCTIONS, OPENED, ROLE_SEQUENCES, SCHEMA, SKIPPED_TO,
+        SWEEP, TERMINATED,
+    },
     tables::BEFORE_EVERY_STATEMENT,
     template::{Epochs, GuardTemplate},
 };
@@ -76,7 +79,10 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
             names.object(OPENED),
             names.object(HOME)
         ),
-        format!("update (declared) on {}", names.object("fence")),
+        format!(
+            "update (declared, nonce, guarded) on {}",
+            names.object("fence")
+        ),
     ];
 
     privileges.extend(fence_privileges(template));
@@ -135,7 +141,9 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
                 "last",
                 "floor",
                 "refused_takes",
-                "last_claim"
+                "last_claim",
+                INCARNATION,
+                SKIPPED_TO
             ])
         ),
         format!("execute on function {}(bigint, text)", list(&["activate"])),

@@ -12,6 +12,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
     check_protocol::{NO_OWNER, SHARED_ENTER, SHARED_TAKE_CHECKED, SharedChecks},
+    incarnation,
     layout::{Layout, nullable_text},
     names::{
         CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames,
@@ -189,7 +190,7 @@ impl GuardTemplate {
         }
 
         for object in [
-            "guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE_KEY, ENTER,
+            "guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE, TAKE_KEY, ENTER,
         ] {
             values.push((
                 format!("@{object}_name@"),
@@ -201,6 +202,7 @@ impl GuardTemplate {
             .setting_placeholders()
             .into_iter()
             .chain(self.layout.placeholders())
+            .chain(incarnation::placeholders(names))
             .chain(extra.iter().cloned());
         values.extend(others.map(|(placeholder, value)| (placeholder.to_owned(), value)));
         render(template, &values)

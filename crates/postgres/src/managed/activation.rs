@@ -5,8 +5,8 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_store::{
-    Activation, ExamineError, Observation, QueuedFenceRead, StoreError, blocked, scheduler::Work,
-    sql_rules,
+    Activation, ExamineError, Observation, Owner, QueuedFenceRead, StoreError, blocked,
+    scheduler::Work, sql_rules,
 };
 use tokio::time::Instant;
 
@@ -15,16 +15,14 @@ use crate::{
     Session,
     audit::{bypass, publications::Publication},
     guard,
-    guard::{Epochs, activate, checked, install, install::InstallError},
+    guard::{Epochs, activate, checked, install, install::InstallError, restore::LoadState},
 };
 
 impl Postgres {
-    /// Waits for a connection in the queue that suits this activation, and moves the fence to `epoch` and `holder`.
-    pub(super) async fn run_activation(
-        &self,
-        epoch: Epoch,
-        holder: Option<&Holder>,
-    ) -> Result<Activation, StoreError> {
+    /// Waits for a connection in the queue that suits this activation, and moves the fence to `owner`.
+    pub(super) async fn run_activation(&self, owner: &Owner) -> Result<Activation, StoreError> {
+        let epoch = owner.epoch;
+
         // Hundreds of new boundaries would otherwise connect at each retry, only to find their guards still missing.
         let is_installing = self.database.is_guard_missing(&self.declaration, epoch);
         let (mut session, mut turn) = if is_installing {
@@ -52,7 +50,7 @@ impl Postgres {
         }
 
         // Boxed, so that the activations in the queue stay small.
-        let outcome = Box::pin(self.activate_on(&mut session, record, epoch, holder)).await?;
+        let outcome = Box::pin(self.activate_on(&mut session, record, owner)).await?;
 
         // A blocked activation may have left a COMMIT waiting.
         if !matches!(outcome, Activation::Blocked(_)) {
@@ -67,13 +65,19 @@ impl Postgres {
         &self,
         session: &mut Session,
         record: Option<guard::FenceRecord>,
-        epoch: Epoch,
-        holder: Option<&Holder>,
+        owner: &Owner,
     ) -> Result<Activation, StoreError> {
+        let (epoch, holder) = (owner.epoch, owner.holder.as_ref());
+        let incarnation = self
+            .confirm_incarnation(session, record.as_ref(), owner)
+            .await?;
+
         if record
             .as_ref()
             .is_some_and(|record| record.takes.are_enabled)
-            && let Some(outcome) = self.disable_takes(session, epoch, holder).await?
+            && let Some(outcome) = self
+                .disable_takes(session, incarnation, epoch, holder)
+                .await?
         {
             return Ok(outcome);
         }
@@ -94,7 +98,7 @@ impl Postgres {
             guarded.clone()?;
         }
 
-        let outcome = self.move_fence(session, epoch, holder).await;
+        let outcome = self.move_fence(session, incarnation, epoch, holder).await;
         let outcome = match outcome {
             // The installed guard differs from the declared one. The transaction that blocked the
             // installation may just have been terminated.
@@ -115,11 +119,35 @@ impl Postgres {
         Ok(outcome)
     }
 
+    /// Returns the incarnation in which the fence may be moved to `owner`. In a new one the fence may have gone back, so
+    /// it does not show whether `owner` was replaced, and the API server is asked.
+    pub(super) async fn confirm_incarnation(
+        &self,
+        session: &Session,
+        record: Option<&guard::FenceRecord>,
+        owner: &Owner,
+    ) -> Result<Option<i64>, StoreError> {
+        let Some(record) = record else {
+            return Ok(None);
+        };
+
+        if record.is_from_other_incarnation {
+            let load = LoadState::read(session.reader(), &self.names).await?;
+            load.require_own_tables(&self.names)?;
+            self.database
+                .access()
+                .confirm_owner(self.lock_name(), owner)
+                .await?;
+        }
+        Ok(record.incarnation)
+    }
+
     /// Removes the `take` function, because the lock has a Lease now. Returns the activation's result if it
     /// cannot continue.
     async fn disable_takes(
         &self,
         session: &mut Session,
+        incarnation: Option<i64>,
         epoch: Epoch,
         holder: Option<&Holder>,
     ) -> Result<Option<Activation>, StoreError> {
@@ -130,7 +158,7 @@ impl Postgres {
             // A worker stalls between `take` and COMMIT. Moving the fence terminates it; the caller checks
             // the fence again afterwards.
             if let outcome @ (Activation::Blocked(_) | Activation::Superseded(_)) =
-                self.move_fence(session, epoch, holder).await?
+                self.move_fence(session, incarnation, epoch, holder).await?
             {
                 return Ok(Some(outcome));
             }
@@ -146,10 +174,14 @@ impl Postgres {
     pub(super) async fn move_fence(
         &self,
         session: &mut Session,
+        incarnation: Option<i64>,
         epoch: Epoch,
         holder: Option<&Holder>,
     ) -> Result<Activation, StoreError> {
-        let takeover = self.takeover();
+        let takeover = activate::Takeover {
+            incarnation,
+            ..self.takeover()
+        };
         blocked::track(&self.blocked, self.names.plain("fence"), epoch, |since| {
             activate::activate(session, &takeover, epoch, holder, since)
         })
@@ -161,6 +193,7 @@ impl Postgres {
             names: &self.names,
             patience: self.patience(),
             terminations: &self.database.terminations,
+            incarnation: None,
         }
     }
 
@@ -208,7 +241,7 @@ impl Postgres {
 
         let lost = self.lost_generation(installed.record.as_ref()).await?;
         let writers = &self.spec.writer_roles;
-        match install::install(session, &template, &self.declaration, lost).await {
+        match install::install(session, &template, &self.declaration, lost, self.history).await {
             // A partition that writers reach only through its guarded parent delays no owner. The proof
             // reports it.
             Err(InstallError::Failed(_))

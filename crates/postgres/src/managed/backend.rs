@@ -6,10 +6,11 @@ use fencedlock_core::{
     api::{GuardMode, PostgresBoundary, Problem},
     epoch::EpochFloor,
 };
+use fencedlock_rules::SetupFault;
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
     Owner, PollCallback, QueuedExamination, QueuedFenceRead, Recovery, StoreError, Timers, Urgency,
-    blocked::BlockedActivations, replication::Reading, scheduler::Schedulers, sql_rules,
+    blocked::BlockedActivations, restore::GuardHistory, scheduler::Schedulers, sql_rules,
     terminations::Terminated,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
@@ -40,6 +41,7 @@ pub struct Postgres {
     pub(super) blocked: BlockedActivations,
     /// Whether the lock has `epochs: Database`; `None` if the lock is unknown.
     pub(super) has_database_epochs: Option<bool>,
+    pub(super) history: GuardHistory,
     defects: Defects,
     timers: Timers,
 }
@@ -76,6 +78,7 @@ impl Postgres {
             declaration,
             blocked,
             has_database_epochs: None,
+            history: GuardHistory::New,
             defects: Vec::new(),
             timers: Timers::default(),
         }
@@ -86,6 +89,13 @@ impl Postgres {
     #[must_use]
     pub const fn with_database_epochs(mut self, has_database_epochs: bool) -> Self {
         self.has_database_epochs = Some(has_database_epochs);
+        self
+    }
+
+    /// States whether the guard was installed before. If so, the backend waits for a restore to bring it back.
+    #[must_use]
+    pub const fn with_history(mut self, history: GuardHistory) -> Self {
+        self.history = history;
         self
     }
 
@@ -147,6 +157,11 @@ impl Postgres {
         Layout::new(&self.spec)
     }
 
+    /// The lock's name without its namespace.
+    pub(super) fn lock_name(&self) -> &str {
+        self.names.lock.rsplit('/').next().unwrap_or_default()
+    }
+
     pub(super) fn patience(&self) -> Duration {
         sql_rules::patience(self.spec.patience)
     }
@@ -167,7 +182,7 @@ impl Postgres {
     /// Fails if the API server's lock needs another kind of fence. A change of the kind voids every claim, so a
     /// process with an outdated cache must not make it.
     pub(super) async fn confirm_kind_of_fence(&self, has_keys: bool) -> Result<(), StoreError> {
-        let name = self.names.lock.rsplit('/').next().unwrap_or_default();
+        let name = self.lock_name();
         if self
             .database
             .access()
@@ -222,6 +237,7 @@ pub(super) fn install_error(error: InstallError, epochs: Epochs) -> StoreError {
             "the operator cannot install the guard while open transactions write to the tables: {reason}. \
              It will retry. Terminate any transaction that stays open"
         )),
+        InstallError::Failed(error) if error.fault() == Some(SetupFault::AwaitingRestore) => error,
         InstallError::Failed(StoreError::Refused(reason)) => reason.refusal(format!(
             "the operator cannot install the guard: {reason}. If its role may not have the privileges, \
              apply the output of `fencedlock guard print{}`",
@@ -301,7 +317,7 @@ impl Backend for Postgres {
         owner: &'a Owner,
         _: bool,
     ) -> BoxFuture<'a, Result<Handover, StoreError>> {
-        self.run_activation(owner.epoch, owner.holder.as_ref())
+        self.run_activation(owner)
             .map_ok(Handover::Finished)
             .boxed()
     }
@@ -340,10 +356,6 @@ impl Backend for Postgres {
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {
         self.database.pool.tenant.timeout_error(timeout)
-    }
-
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
-        self.database.poller.replication.after(since)
     }
 
     fn recover(&self, floor: EpochFloor) -> BoxFuture<'_, Result<Recovery, StoreError>> {

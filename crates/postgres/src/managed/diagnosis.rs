@@ -8,9 +8,7 @@ use fencedlock_rules::{
         typos::{self, KnownNames},
     },
 };
-use fencedlock_store::{
-    MovedBy, StoreError, replication::ReplicationLog, scheduler::Work, side_effect::SideEffect,
-};
+use fencedlock_store::{MovedBy, StoreError, scheduler::Work, side_effect::SideEffect};
 use tokio::time::Instant;
 
 use super::{audit::GuardAudit, backend::Postgres};
@@ -133,7 +131,7 @@ impl Postgres {
         findings.add(&FindingReason::TargetShared, conflict);
 
         // A server that hides its standbys must not hide the other problems.
-        match server::inspect(session, installed, &ReplicationLog::default()).await {
+        match server::inspect(session, installed, server::Subject::Guard(template)).await {
             Ok(server) => {
                 findings.add(&FindingReason::NotDurable, server.not_durable);
                 findings.extend(server.limits);

@@ -8,7 +8,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{SetupFault, findings::finding::FindingReason};
 use fencedlock_store::{
-    Activation, Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
+    Activation, Examination, ExamineError, ExamineRequest, MovedBy, Owner, StoreError,
     proof::{Outcome, Probe, ProbeResults},
     sql_rules::{self, PROFILE},
 };
@@ -23,7 +23,12 @@ use crate::{
     audit::{event_triggers, sharing::Sharing},
     connection::settings::ConnectionConfig,
     guard,
-    guard::{Epochs, GuardTemplate, checked, failure, failure::Repair, install, keys, opening},
+    guard::{
+        Epochs, GuardTemplate, checked, failure,
+        failure::Repair,
+        install, keys, opening,
+        restore::{self, LoadState},
+    },
     proof::{canary, probes, transaction_probes},
     sql_error,
 };
@@ -62,61 +67,62 @@ impl Postgres {
         since: Instant,
     ) -> Result<Examination, ExamineError> {
         // First, because the operator may have lost the privileges to read the guard too.
-        let repaired = self.restore_privileges(session).await?;
+        let repaired = self.restore_privileges(session).await;
 
-        let record = match request.moved_by {
-            MovedBy::Operator => None,
-            _ => guard::read_record(session.reader(), &self.names).await?,
+        let load = LoadState::read(session.reader(), &self.names).await?;
+        load.require_own_tables(&self.names)
+            .map_err(ExamineError::VoidsProof)?;
+
+        // Before every check, so that no other fault keeps a revocation from taking effect.
+        let (record, settled) = match self.settle_fence(session, request).await {
+            Ok(outcome) => outcome,
+            Err(error) => return Err(repaired.err().unwrap_or_else(|| error.into())),
         };
-
-        let template = self.template(session, self.epochs(request.moved_by, record.as_ref()));
-        checked::require_keys(&template).map_err(ExamineError::VoidsProof)?;
-
-        let installed = guard::read(session.reader(), &template).await?;
-        let is_opened = self.is_opened(installed.record.as_ref());
-        if is_opened && request.moved_by == MovedBy::Unknown {
-            return Err(ExamineError::VoidsProof(opening::still_open()));
-        }
-        self.lost_generation(installed.record.as_ref()).await?;
-
-        let before = installed.differences(&template, &self.declaration);
-        let altered = self
-            .describe_alteration(request, &installed, &before)
-            .or(repaired);
-        let has_guard = installed.has_guard();
-        let contradicts_proof = is_opened || self.contradicts_proof(&template, &installed);
 
         let mut report = Examination {
-            fence: installed.fence(&self.names),
-            ..Examination::begun(
-                PROFILE,
-                String::new(),
-                installed.hash.clone().unwrap_or_default(),
-            )
+            fence: record.as_ref().and_then(|record| record.fence(&self.names)),
+            ..Examination::begun(PROFILE, String::new(), String::new())
         };
-        report.findings.add(&FindingReason::GuardAltered, altered);
-        report.last_claim_at = installed
-            .record
-            .as_ref()
-            .and_then(|record| record.last_claim_at);
+        let template = self.template(session, self.epochs(request.moved_by, record.as_ref()));
+        let has_guard = record.is_some_and(|record| !record.guard.is_empty());
+        let mut contradicts_proof = false;
 
-        let examiner = Examiner {
-            backend: self,
-            session,
-            target,
-            since,
-            template: &template,
-            installed,
-            examination: &mut report,
-        };
-        let result = examiner.run(request.moved_by.floor()).await;
+        let result = async {
+            let repaired = repaired?;
+            let installed = self
+                .read_to_examine(session, request, &template, &load)
+                .await?;
+            contradicts_proof = self.is_opened(installed.record.as_ref())
+                || self.contradicts_proof(&template, &installed);
 
-        if !report.answers.iter().all(ProbeResults::are_passed)
-            && self.was_opened_meanwhile(session).await
-        {
-            return Err(ExamineError::VoidsProof(opening::still_open()));
+            let before = installed.differences(&template, &self.declaration);
+            let altered = self.describe_alteration(request, &installed, &before);
+            report
+                .findings
+                .add(&FindingReason::GuardAltered, altered.or(repaired));
+            report.guard = installed.hash.clone().unwrap_or_default();
+            report.last_claim_at = installed
+                .record
+                .as_ref()
+                .and_then(|record| record.last_claim_at);
+
+            let examiner = Examiner {
+                backend: self,
+                session,
+                target,
+                since,
+                template: &template,
+                installed,
+                examination: &mut report,
+            };
+            examiner.run(request.moved_by.floor(), settled).await
         }
+        .await;
+
         if !report.answers.iter().all(ProbeResults::are_passed) {
+            if self.was_opened_meanwhile(session).await {
+                return Err(ExamineError::VoidsProof(opening::still_open()));
+            }
             self.explain_failed_probes(session, &template, &mut report)
                 .await;
         }
@@ -127,6 +133,87 @@ impl Postgres {
         report.voids_proof |= contradicts_proof;
         let keep = sql_rules::keep_partial(request, &report, has_guard);
         report.interrupted(error, keep)
+    }
+
+    /// Applies the lock's floor, or admits its owner again after a restart. Returns the fence's row, and whether that
+    /// step succeeded. Fails if the row cannot be read.
+    async fn settle_fence(
+        &self,
+        session: &mut Session,
+        request: &ExamineRequest,
+    ) -> Result<(Option<guard::FenceRecord>, Result<(), StoreError>), StoreError> {
+        let Some(record) = guard::read_record(session.reader(), &self.names).await? else {
+            return Ok((None, Ok(())));
+        };
+
+        let has_moved = match (request.moved_by.floor(), &request.owner) {
+            (Some(floor), _) if !record.is_moved_by_operator() => {
+                self.raise_floor(session, &record, floor).await
+            }
+            (None, Some(owner)) => Ok(self.readmit(session, &record, owner).await),
+            _ => Ok(false),
+        };
+
+        match has_moved {
+            Ok(true) => Ok((
+                guard::read_record(session.reader(), &self.names).await?,
+                Ok(()),
+            )),
+            outcome => Ok((Some(record), outcome.map(drop))),
+        }
+    }
+
+    /// Admits the owner again if a restart has only ended its incarnation, so that the proof reports no change. If that
+    /// fails, the proof reports a fence without a holder, and the lock's reconcile activates it.
+    async fn readmit(
+        &self,
+        session: &mut Session,
+        record: &guard::FenceRecord,
+        owner: &Owner,
+    ) -> bool {
+        let is_at_owner = record
+            .fence(&self.names)
+            .is_some_and(|fence| fence.epoch == owner.epoch);
+        if !(record.is_from_other_incarnation && record.is_moved_by_operator() && is_at_owner) {
+            return false;
+        }
+
+        let Ok(incarnation) = self.confirm_incarnation(session, Some(record), owner).await else {
+            return false;
+        };
+        self.move_fence(session, incarnation, owner.epoch, owner.holder.as_ref())
+            .await
+            .is_ok()
+    }
+
+    /// Reads the installed guard. Fails if this proof may not change or test it.
+    async fn read_to_examine(
+        &self,
+        session: &Session,
+        request: &ExamineRequest,
+        template: &GuardTemplate,
+        load: &LoadState,
+    ) -> Result<guard::InstalledGuard, ExamineError> {
+        checked::require_keys(template).map_err(ExamineError::VoidsProof)?;
+
+        let installed = guard::read(session.reader(), template).await?;
+        if self.is_opened(installed.record.as_ref()) && request.moved_by == MovedBy::Unknown {
+            return Err(ExamineError::VoidsProof(opening::still_open()));
+        }
+        self.lost_generation(installed.record.as_ref()).await?;
+
+        let declared = (&self.names, &self.declaration);
+        restore::require_no_load(session.reader(), declared, self.history, load, &installed)
+            .await
+            .map_err(ExamineError::classify)?;
+
+        if load
+            .record_complete(session, &self.names, &installed)
+            .await?
+        {
+            return Ok(guard::read(session.reader(), template).await?);
+        }
+        Ok(installed)
     }
 
     /// Grants the guard the privileges that it has lost, and describes that repair. Fails if they cannot be granted.
@@ -300,8 +387,13 @@ impl Postgres {
         }
 
         let installed = async {
-            install::install(session, template, &self.declaration, lost).await?;
+            install::install(session, template, &self.declaration, lost, self.history).await?;
             let installed = guard::read(session.reader(), template).await?;
+
+            let load = LoadState::read(session.reader(), &self.names).await?;
+            let declared = (&self.names, &self.declaration);
+            restore::require_no_load(session.reader(), declared, self.history, &load, &installed)
+                .await?;
             install::attach_deferred(session, template, &self.declaration, &installed).await
         };
         installed
@@ -350,7 +442,7 @@ impl Postgres {
 
         let deadline = Instant::now() + self.patience() + Duration::from_secs(2);
         loop {
-            match self.move_fence(session, floor_epoch, None).await? {
+            match self.move_fence(session, None, floor_epoch, None).await? {
                 Activation::Blocked(_) if Instant::now() < deadline => {}
                 Activation::Blocked(by) => {
                     return Err(StoreError::refused(format!(

@@ -13,7 +13,7 @@ use crate::{
     Session,
     audit::{
         bypass, bypass::DatabaseFacts, event_triggers, hypertables, logins, ownership,
-        publications::Publication, server, sharing,
+        publications::Publication, server, server::Subject, sharing,
     },
     connection::settings::ConnectionConfig,
     guard,
@@ -40,7 +40,12 @@ pub(super) struct Examiner<'a> {
 
 impl Examiner<'_> {
     /// Audits the privileges, installs what the guard lacks, inspects the server, and probes the guard.
-    pub(super) async fn run(mut self, floor: Option<EpochFloor>) -> Result<(), ExamineError> {
+    /// `settled` is the result of applying `floor` before the proof.
+    pub(super) async fn run(
+        mut self,
+        floor: Option<EpochFloor>,
+        settled: Result<(), StoreError>,
+    ) -> Result<(), ExamineError> {
         let backend = self.backend;
         // Before any step that may keep failing while activations enforce the guard.
         self.record_home().await?;
@@ -97,6 +102,8 @@ impl Examiner<'_> {
                 .extend(audit.results(&backend.spec));
         }
 
+        // The installation may have created the fence, or changed its kind.
+        settled?;
         self.apply_floor(floor).await?;
 
         self.installed.require_tables()?;
@@ -319,7 +326,7 @@ impl Examiner<'_> {
     async fn apply_floor(&mut self, floor: Option<EpochFloor>) -> Result<(), StoreError> {
         if let Some(floor) = floor
             && let Some(record) = &self.installed.record
-            && (record.takes.are_enabled || record.keys.is_some())
+            && !record.is_moved_by_operator()
             && self
                 .backend
                 .raise_floor(self.session, record, floor)
@@ -347,7 +354,7 @@ impl Examiner<'_> {
             .snapshot(session, installed)
             .await?
             .digests;
-        let server = server::inspect(session, installed, &database.poller.replication).await?;
+        let server = server::inspect(session, installed, Subject::Guard(template)).await?;
         let audit = Some(digest(&audit.findings(spec)));
         let examined = Digests {
             audit,

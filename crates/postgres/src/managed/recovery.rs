@@ -1,5 +1,5 @@
 //! Voids the claims of a lock whose owners move the fence, after the database may have lost commits
-//! (docs/development/design.md, Standbys and promotions).
+//! (docs/development/design.md, Recovery).
 
 use std::time::Duration;
 
@@ -9,18 +9,13 @@ use tokio::time::Instant;
 
 use super::backend::Postgres;
 use crate::{
-    Session,
-    audit::server,
-    guard,
-    guard::{Epochs, FenceRecord, activate},
+    Session, guard,
+    guard::{Epochs, FenceRecord, activate, restore::LoadState},
 };
 
 impl Postgres {
     pub(super) async fn run_recovery(&self, floor: EpochFloor) -> Result<Recovery, StoreError> {
         let (mut session, _turn) = self.database.session(Work::Repair, Instant::now()).await?;
-        // Reading the server's state shows whether another failover has happened, which then starts the next recovery.
-        server::risks(&session, &self.database.poller.replication).await?;
-
         let recovery = self.recover_on(&mut session, floor).await?;
         self.database.pool.release(session);
         Ok(recovery)
@@ -31,6 +26,9 @@ impl Postgres {
         session: &mut Session,
         floor: EpochFloor,
     ) -> Result<Recovery, StoreError> {
+        LoadState::read(session.reader(), &self.names)
+            .await?
+            .require_own_tables(&self.names)?;
         let Some(record) = guard::read_record(session.reader(), &self.names).await? else {
             return Err(guard_is_lost());
         };
@@ -42,21 +40,24 @@ impl Postgres {
 
         let template = self.template(session, epochs);
         let installed = guard::read_without_canary(session.reader(), &template).await?;
-        if !installed.is_intact(&template) {
-            return Err(guard_is_lost());
-        }
+        let is_intact = installed.is_intact(&template);
 
         match epochs {
             Epochs::Database if installed.can_void_claims() => {
                 self.void_keys(session, floor).await?;
             }
-            Epochs::Database => return Ok(Recovery::Unsupported),
+            Epochs::Database if is_intact => return Ok(Recovery::Unsupported),
+            Epochs::Database => {}
             Epochs::Tokens | Epochs::Operator => {
                 self.raise_floor(session, &record, floor_for_tokens(&record, floor))
                     .await?;
             }
         }
-        Ok(Recovery::Done)
+
+        // An altered guard has had its chance to void the claims, but only a repaired one is believed.
+        is_intact
+            .then_some(Recovery::Done)
+            .ok_or_else(guard_is_lost)
     }
 
     async fn void_keys(&self, session: &mut Session, floor: EpochFloor) -> Result<(), StoreError> {

@@ -5,14 +5,14 @@ use fencedlock_core::{
     api::GuardMode,
     util::{digest::hash, sql::render},
 };
-use fencedlock_store::{StoreError, poller::in_time};
+use fencedlock_store::{PolledFence, StoreError, poller::in_time};
 use postgres_protocol::escape::escape_literal;
 use tokio_postgres::types::Oid;
 
 use crate::{
     Session,
     guard::{
-        FenceRecord, GuardTemplate,
+        FenceRecord, GuardTemplate, incarnation,
         names::{ROLE_SEQUENCES, SCHEMA},
     },
     sql_error,
@@ -34,8 +34,8 @@ pub(crate) struct MarkerQuery {
 #[derive(Clone, Debug)]
 pub(crate) struct Marker {
     pub(crate) digest: String,
-    /// The fence's epoch. It is not part of the digest, because every takeover changes it.
-    pub epoch: u64,
+    /// It is not part of the digest, because every takeover changes it.
+    pub(crate) fence: PolledFence,
 }
 
 impl MarkerQuery {
@@ -71,11 +71,21 @@ impl MarkerQuery {
             .map(|(sequence, _)| value(sequence))
             .collect();
 
+        let epoch = if record.keys.is_some() {
+            incarnation::epoch(names)
+        } else {
+            value("epoch")
+        };
+        let awaits_activation = if record.is_moved_by_operator() {
+            incarnation::has_ended(names)
+        } else {
+            "false".to_owned()
+        };
+
         let fence = format!(
             "row(lock, nonce, declared, generation, guard, guarded, array[{}]::bigint[])::text as state, \
-             greatest(epoch, {}) as epoch from {}",
+             greatest(epoch, {epoch}) as epoch, {awaits_activation} as awaits_activation from {}",
             counters.join(", "),
-            value("epoch"),
             names.object("fence")
         );
         Self {
@@ -129,13 +139,13 @@ pub(crate) async fn read(
             continue;
         };
         for ((query, fence), marker) in queries.iter().zip(fences).zip(markers) {
-            *marker = query.as_ref().zip(fence).map(|(query, (state, epoch))| {
+            *marker = query.as_ref().zip(fence).map(|(query, (state, fence))| {
                 // The query is part of the digest, because a snapshot may replace it by one that reads more.
                 let query_text = format!("{query:?}");
                 let sessions = if query.uses_sessions { sessions } else { "" };
                 Marker {
                     digest: hash([&*session.identity, catalogue, sessions, &query_text, &state]),
-                    epoch,
+                    fence,
                 }
             });
         }
@@ -147,7 +157,7 @@ pub(crate) async fn read(
 async fn read_fences(
     session: &Session,
     queries: &[Option<MarkerQuery>],
-) -> Result<Vec<Option<(String, u64)>>, StoreError> {
+) -> Result<Vec<Option<(String, PolledFence)>>, StoreError> {
     let mut fences = vec![None; queries.len()];
     let mut selects = Vec::new();
     for (index, query) in queries.iter().enumerate() {
@@ -166,7 +176,10 @@ async fn read_fences(
             let index = usize::try_from(row.get::<_, i32>("position")).unwrap_or_default();
             fences[index] = Some((
                 row.get("state"),
-                u64::try_from(row.get::<_, i64>("epoch")).unwrap_or_default(),
+                PolledFence {
+                    epoch: u64::try_from(row.get::<_, i64>("epoch")).unwrap_or_default(),
+                    awaits_activation: row.get("awaits_activation"),
+                },
             ));
         }
     }

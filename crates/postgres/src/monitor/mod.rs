@@ -2,6 +2,7 @@
 
 pub(crate) mod markers;
 pub(crate) mod poll;
-pub(crate) mod round;
+pub(crate) mod restarts;
+mod round;
 pub(crate) mod snapshot;
 pub(crate) mod writable;

@@ -10,13 +10,13 @@ use fencedlock_store::{
     Change, ChangeCallback, ExamineError, PollCallback, StoreError,
     change_detector::{ChangeDetector, Indicators},
     poller::{Poller, Rounds, in_time},
-    replication::ReplicationLog,
-    scheduler::{Idle, Work},
+    scheduler::Work,
 };
 use parking_lot::Mutex;
 
 use super::{
     markers::{self, Marker, MarkerQuery},
+    restarts::{self, KeptSession},
     round::Round,
     snapshot::{Digests, PolledBoundary, Snapshot},
 };
@@ -34,8 +34,6 @@ const KEEP_SESSION_FROM: usize = 10;
 pub(crate) struct DatabasePoller {
     /// By `namespace/name` of the boundary.
     poller: Poller<String, Member>,
-    /// The readings of polls and proofs.
-    pub(crate) replication: ReplicationLog,
 }
 
 /// A boundary that is polled.
@@ -81,9 +79,10 @@ impl DatabasePoller {
         let period = member.subject.timers.sql_poll;
         let connection = PollConnection {
             pool,
-            replication: &self.replication,
             session: None,
+            has_lease_owners: false,
             keeps_session: false,
+            is_lost: false,
         };
         self.poller.run(member, connection, period).await;
     }
@@ -112,10 +111,13 @@ impl DatabasePoller {
 /// The connection of the polls.
 struct PollConnection<'a> {
     pool: &'a Pool,
-    replication: &'a ReplicationLog,
-    session: Option<Idle<Session>>,
-    /// Whether the session stays open between rounds.
+    session: Option<KeptSession>,
+    /// Whether the boundaries are so many that the session stays open between rounds.
     keeps_session: bool,
+    /// Whether a restart keeps an owner out until the next round. The session then stays open to notice it.
+    has_lease_owners: bool,
+    /// Whether the last round lost the server.
+    is_lost: bool,
 }
 
 impl Rounds<Member> for PollConnection<'_> {
@@ -131,11 +133,25 @@ impl Rounds<Member> for PollConnection<'_> {
         }
 
         let mut unpolled = members;
-        if let Err(error) = self.poll_each(&mut unpolled, &queries).await {
+        self.is_lost = false;
+        if let Err(error) = self.poll_each(&mut unpolled, &queries, total).await {
+            self.is_lost |= error.is_outage();
             for member in unpolled {
                 (member.on_poll)(Err(error.clone()));
             }
         }
+    }
+
+    async fn until_reconnected(&mut self) {
+        if !self.has_lease_owners && !self.keeps_session {
+            return std::future::pending().await;
+        }
+
+        if !self.is_lost {
+            restarts::until_lost(self.pool, &mut self.session).await;
+            self.is_lost = true;
+        }
+        restarts::until_back(self.pool).await;
     }
 }
 
@@ -145,7 +161,10 @@ impl PollConnection<'_> {
         &mut self,
         unpolled: &mut &[Arc<Member>],
         queries: &[Option<MarkerQuery>],
+        total: usize,
     ) -> Result<(), StoreError> {
+        let members = *unpolled;
+
         // A poll that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
         let tenant = &self.pool.tenant;
         let _turn = in_time(tenant.enter(Work::Check)).await?;
@@ -153,6 +172,9 @@ impl PollConnection<'_> {
         let connected = in_time(self.connect()).await;
         let connected = connected.unwrap_or_else(|error| Err(error.into()));
         tenant.record_check(connected.as_ref().err().map(ExamineError::inner));
+        self.is_lost = connected
+            .as_ref()
+            .is_err_and(|error| restarts::may_pass_soon(error.inner()));
         let session = match connected {
             Ok(session) => session,
             Err(ExamineError::VoidsProof(error)) => {
@@ -165,10 +187,23 @@ impl PollConnection<'_> {
             Err(ExamineError::Inconclusive(error)) => return Err(error),
         };
 
-        let mut round = Round::begin(&session, self.replication).await?;
+        let mut round = Round::begin(&session).await?;
         let markers = markers::read(&session, queries).await?;
 
-        for (member, marker) in unpolled.iter().zip(markers) {
+        // These owners wait, so they are reported before any snapshot is taken.
+        let waiting: Vec<_> = markers
+            .iter()
+            .map(|marker| Some(marker.as_ref()?.fence).filter(|fence| fence.awaits_activation))
+            .collect();
+        for (member, fence) in members
+            .iter()
+            .zip(&waiting)
+            .filter(|(_, fence)| fence.is_some())
+        {
+            (member.on_poll)(Ok(*fence));
+        }
+
+        for ((member, marker), reported) in members.iter().zip(markers).zip(waiting) {
             let snapshot = if let Some(snapshot) = member.unchanged(marker.as_ref()) {
                 Ok(snapshot)
             } else if let Some(snapshot) = member
@@ -182,6 +217,7 @@ impl PollConnection<'_> {
                 round.snapshot(&member.subject).await
             };
 
+            let fence = snapshot.as_ref().ok().and_then(|snapshot| snapshot.fence);
             match snapshot {
                 Ok(mut snapshot) => {
                     snapshot.digests.server.clone_from(&round.server);
@@ -194,20 +230,30 @@ impl PollConnection<'_> {
                 Err(error) => member.report(Snapshot::failed(&error), marker),
             }
 
-            (member.on_poll)(Ok(None));
+            if reported.is_none() {
+                (member.on_poll)(Ok(fence));
+            }
             *unpolled = &unpolled[1..];
         }
 
-        self.session = (self.keeps_session && !session.is_full()).then(|| self.pool.keep(session));
+        // A round of the new members alone says nothing about the others.
+        self.has_lease_owners &= members.len() < total;
+        self.has_lease_owners |= members.iter().any(|member| member.has_lease_owner());
+
+        if self.has_lease_owners || self.keeps_session {
+            self.session = Some(KeptSession::new(self.pool, session));
+        }
         Ok(())
     }
 
     async fn connect(&mut self) -> Result<Session, ExamineError> {
         let open = self.session.take();
         let now = tokio::time::Instant::now();
-        let (_, session) = if self.keeps_session {
+        let (_, session) = if self.keeps_session || open.is_some() {
             // A session from the pool would keep the caches of its earlier work.
-            self.pool.connect_or_reuse(now, || open?.take()).await?
+            self.pool
+                .connect_or_reuse(now, || open?.take().filter(|session| !session.is_full()))
+                .await?
         } else {
             self.pool.connect(now).await?
         };
@@ -227,6 +273,14 @@ impl Member {
         self.state.lock().last.as_ref()?.0.marker_query.clone()
     }
 
+    fn has_lease_owner(&self) -> bool {
+        let state = self.state.lock();
+        state
+            .last
+            .as_ref()
+            .is_some_and(|(snapshot, _)| snapshot.is_moved_by_operator)
+    }
+
     /// The last snapshot with the current epoch, if the marker shows that a new one would be the same.
     fn unchanged(&self, marker: Option<&Marker>) -> Option<Snapshot> {
         let state = self.state.lock();
@@ -235,11 +289,12 @@ impl Member {
         let is_as_examined = state.examined.clone().or(&snapshot.digests) == snapshot.digests;
 
         let indicators = Indicators {
-            epoch: marker.epoch,
+            epoch: marker.fence.epoch,
             ..snapshot.indicators
         };
         (before.as_ref()?.digest == marker.digest && is_as_examined).then(|| Snapshot {
             indicators,
+            fence: snapshot.fence.and(Some(marker.fence)),
             ..snapshot.clone()
         })
     }

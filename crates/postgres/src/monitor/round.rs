@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use fencedlock_store::{StoreError, poller::step, replication::ReplicationLog};
+use fencedlock_store::{StoreError, poller::step};
 
 use super::{
     snapshot::{PolledBoundary, Snapshot, digest},
@@ -29,11 +29,8 @@ pub(crate) struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    pub(crate) async fn begin(
-        session: &'a Session,
-        replication: &ReplicationLog,
-    ) -> Result<Self, StoreError> {
-        let risks = step(server::risks(session, replication)).await;
+    pub(crate) async fn begin(session: &'a Session) -> Result<Self, StoreError> {
+        let risks = step(server::risks(session)).await;
         Ok(Self {
             session,
             is_server_safe: risks.as_ref().is_ok_and(Risks::is_empty),

@@ -4,7 +4,7 @@ use fencedlock_core::{
     api::{GuardMode, PostgresBoundary},
     util::digest::hash,
 };
-use fencedlock_store::{StoreError, Timers, change_detector::Indicators};
+use fencedlock_store::{PolledFence, StoreError, Timers, change_detector::Indicators};
 use futures::future::BoxFuture;
 
 use super::markers::MarkerQuery;
@@ -83,6 +83,10 @@ impl Digests {
 pub(crate) struct Snapshot {
     pub(crate) digests: Digests,
     pub(crate) indicators: Indicators,
+    /// The fence of a managed guard that is in force.
+    pub(crate) fence: Option<PolledFence>,
+    /// Whether the operator moves that fence, and so has to admit its owner again after a restart.
+    pub(crate) is_moved_by_operator: bool,
     /// Shows cheaply whether this snapshot still holds. Without it, each poll takes a new one.
     pub(crate) marker_query: Option<MarkerQuery>,
     /// Whether a managed guard has no fence in the database, so that no proof can count.
@@ -165,6 +169,12 @@ impl PolledBoundary {
                 limits,
             )),
             indicators,
+            fence: Some(PolledFence {
+                epoch: indicators.epoch,
+                awaits_activation: record.is_moved_by_operator()
+                    && record.is_from_other_incarnation,
+            }),
+            is_moved_by_operator: record.is_moved_by_operator(),
             marker_query: Some(MarkerQuery::of_guard(template, mode, record, !is_settled)),
             is_uninstalled: false,
         })
@@ -203,8 +213,7 @@ impl PolledBoundary {
                 && installed.missing.is_empty()
                 && would_refuse == 0
                 && is_flawless
-                && !record.takes.are_enabled
-                && record.keys.is_none()
+                && record.is_moved_by_operator()
                 && !self.template.layout.is_shared,
         }
     }

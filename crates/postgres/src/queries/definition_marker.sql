@@ -7,4 +7,4 @@
   union all select xmin from pg_index where indrelid = any(@tables@)
   union all select xmin from pg_policy where polrelid = any(@tables@)
   union all select p.xmin from pg_trigger t join pg_proc p on p.oid = t.tgfoid where t.tgrelid = any(@tables@)
-) version) as state, 0::bigint as epoch
+) version) as state, 0::bigint as epoch, false as awaits_activation

@@ -1,8 +1,10 @@
 -- The fence's row and sequences. Guards of earlier versions lack the objects looked up with to_regclass, and any may have been dropped.
 select f.lock, f.epoch,
-  -- The guard admits the row's claim only while the sequence has its hash.
-  case when pg_sequence_last_value(to_regclass(@claim@)) is not null then f.claim end as claim,
-  coalesce(pg_sequence_last_value(to_regclass(@epoch@)), 0) as sequence_epoch,
+  -- The guard admits the row's claim only while the sequence has its hash, and in the incarnation of its activation.
+  case when pg_sequence_last_value(to_regclass(@claim@)) is not null and not (@has_ended@) then f.claim end as claim,
+  @sequence_epoch@ as sequence_epoch,
+  @here@ as incarnation,
+  @has_ended@ as is_from_other_incarnation,
   coalesce(pg_sequence_last_value(to_regclass(@refused@)), 0) as refused,
   f.nonce, f.declared, f.generation, f.guard, f.guarded,
   pg_sequence_last_value(to_regclass(@last@)) as last_refused,

@@ -39,6 +39,9 @@ create sequence if not exists @schema@.@last_claim@;  -- when a writer role last
 create sequence if not exists @schema@.@opened@;  -- no value: closed; 1: writes without a claim, or from above the fence, pass; 2: those that passed are awaited
 create sequence if not exists @schema@.@terminated@;  -- the sessions that takes have terminated since the operator last reported them
 create sequence if not exists @schema@.@home@;  -- identifies the database in which the operator last examined this guard
+create sequence if not exists @schema@.@incarnation@ minvalue -9223372036854775808;  -- the last one in which the fence was moved; no claim passes in another
+create sequence if not exists @schema@.@skipped_to@;  -- with keys: the epochs up to this one are from earlier incarnations
+select setval(@incarnation_oid@, @here@) where pg_sequence_last_value(@incarnation_oid@) is null;
 create table if not exists @schema@.@seen@ (role text not null, application text not null, claim text, at timestamptz not null);
 do $do$
 begin

@@ -10,7 +10,7 @@ use fencedlock_core::{
 use fencedlock_store::{Activation, Backend, Change, ExamineError, ExamineRequest, MovedBy, Owner};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
-    postgres::{Db, Server, activate, claim, examine, is_proven, sqlstate, text, until},
+    postgres::{Db, Server, activate, claim, examine, is_proven, sqlstate, text},
 };
 use fencedlock_testkit::TIMEOUT;
 use futures::future::join_all;
@@ -190,59 +190,53 @@ async fn a_refused_audit_a_missing_table_or_a_rejected_login_voids_the_proof() {
 /// A running catalogue check.
 pub struct Follower {
     changes: mpsc::UnboundedReceiver<Change>,
+    polls: mpsc::UnboundedReceiver<()>,
     _task: JoinSet<()>,
-}
-
-/// Calls `before`, and returns its result after the next check has begun and ended.
-async fn next_check<T>(db: &Db, before: impl FnOnce() -> T) -> T {
-    db.until_disconnected(&db.operator).await;
-    // The check waits at this lock, which shows that it has begun.
-    let blocker = db.session("postgres").await;
-    let waiting = format!(
-        "select count(*) > 0 from pg_stat_activity where usename = '{}' and wait_event_type = 'Lock'",
-        db.operator
-    );
-    text(&db.admin, &waiting).await;
-    blocker
-        .batch_execute("begin; lock table pg_inherits")
-        .await
-        .unwrap();
-    let result = before();
-    until(&db.admin, &waiting, "t").await;
-    blocker.batch_execute("rollback").await.unwrap();
-    db.until_disconnected(&db.operator).await;
-    result
 }
 
 impl Follower {
     pub fn new(boundary: &dyn Backend) -> Self {
-        let (sender, changes) = mpsc::unbounded_channel();
-        let mut task = JoinSet::new();
-        task.spawn(
-            boundary
-                .follow_changes(Arc::new(move |change| _ = sender.send(change)))
-                .expect("the backend follows changes"),
+        let ((on_change, changes), (on_poll, polls)) =
+            (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        let follow = boundary.follow(
+            Arc::new(move |change| _ = on_change.send(change)),
+            Arc::new(move |_| _ = on_poll.send(())),
         );
+
+        let mut task = JoinSet::new();
+        task.spawn(follow.expect("the backend follows changes"));
         Self {
             changes,
+            polls,
             _task: task,
         }
     }
 
     /// Returns after the first check.
-    pub async fn start(db: &Db, boundary: &dyn Backend) -> Self {
-        next_check(db, || Self::new(boundary)).await
+    pub async fn start(boundary: &dyn Backend) -> Self {
+        let mut follower = Self::new(boundary);
+        follower.end_of_check().await;
+        follower
     }
 
     /// Returns after the second check, from which on a snapshot is taken only if the marker has changed.
-    pub async fn settled(db: &Db, boundary: &dyn Backend) -> Self {
-        let follower = Self::start(db, boundary).await;
-        next_check(db, || follower).await
+    pub async fn settled(boundary: &dyn Backend) -> Self {
+        let mut follower = Self::start(boundary).await;
+        follower.end_of_check().await;
+        follower
     }
 
-    /// Waits until the next check has ended.
-    pub async fn pass_check(&self, db: &Db) {
-        next_check(db, || ()).await;
+    /// Waits until a check has begun and ended.
+    pub async fn pass_check(&mut self) {
+        while self.polls.try_recv().is_ok() {}
+        self.end_of_check().await;
+        self.end_of_check().await;
+    }
+
+    async fn end_of_check(&mut self) {
+        tokio::time::timeout(TIMEOUT, self.polls.recv())
+            .await
+            .expect("a check");
     }
 
     pub fn is_quiet(&self) -> bool {
@@ -265,7 +259,7 @@ async fn the_catalogue_check_reports_changes_also_from_before_its_start() {
         db.create_table("next", "(like t including all)").await;
         let boundary = db.boundary(mode);
         activate(&boundary, 1, "a").await;
-        let mut follower = Follower::settled(&db, &boundary).await;
+        let mut follower = Follower::settled(&boundary).await;
         assert!(
             follower.changes.is_empty(),
             "{change}: an intact guard needs no examination"
@@ -274,7 +268,7 @@ async fn the_catalogue_check_reports_changes_also_from_before_its_start() {
         follower.expect_change(change).await;
         drop(follower);
         assert!(
-            !Follower::start(&db, &boundary).await.changes.is_empty(),
+            !Follower::start(&boundary).await.changes.is_empty(),
             "{change}: after a restart"
         );
     };
@@ -334,8 +328,7 @@ async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check(
 async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     let swap = async {
         let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
-        let mut follower =
-            Follower::settled(&app.db, &app.boundary(HELD, WritesPerEpoch::Many)).await;
+        let mut follower = Follower::settled(&app.boundary(HELD, WritesPerEpoch::Many)).await;
         follower.expect_change("the start").await;
         app.db
             .admin
@@ -346,7 +339,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     };
     let login = async {
         let db = Db::new().await;
-        let mut follower = Follower::settled(&db, &db.fenced(1, "a").await).await;
+        let mut follower = Follower::settled(&db.fenced(1, "a").await).await;
         db.admin
             .batch_execute(&format!("alter role {} password 'other'", db.operator))
             .await
@@ -374,7 +367,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
             )
             .await
         };
-        let mut follower = Follower::settled(&db, &boundary).await;
+        let mut follower = Follower::settled(&boundary).await;
         follower.expect_change("the start").await;
         assert_eq!(
             [
@@ -391,7 +384,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     };
     let restore = async {
         let db = Db::new().await;
-        let mut follower = Follower::settled(&db, &db.fenced(5, "a").await).await;
+        let mut follower = Follower::settled(&db.fenced(5, "a").await).await;
         let base = text(
             &db.admin,
             "select 'fencedlock.' || substr(tgname, 12) from pg_trigger where tgrelid = 't'::regclass",
@@ -414,7 +407,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
             )
             .await;
         world.admin(prepare).await;
-        let mut follower = Follower::settled(&world.db, &world.boundary()).await;
+        let mut follower = Follower::settled(&world.boundary()).await;
         follower.expect_change("the start").await;
         assert!(follower.is_quiet(), "{change}");
         world.admin(change).await;
@@ -486,9 +479,10 @@ async fn a_later_error_hides_no_finding() {
     assert!(is_proven(&examine(&boundary).await));
     db.until_disconnected(&db.operator).await;
     // The probes need two more connections.
+    let fence = fencedlock_postgres::trigger("team", "db", "writer").replacen('_', ".", 1);
     db.admin
         .batch_execute(&format!(
-            "alter role {0} set synchronous_commit = off; alter role {0} connection limit 1",
+            "alter table {fence}_fence set unlogged; alter role {} connection limit 1",
             db.operator
         ))
         .await
@@ -539,7 +533,7 @@ async fn an_unreadable_counter_is_not_zero() {
 async fn the_catalogue_check_reports_a_restarted_server() {
     let server = Server::start("restarted", &[]);
     let db = Db::on(&server).await;
-    let mut follower = Follower::settled(&db, &db.fenced(1, "a").await).await;
+    let mut follower = Follower::settled(&db.fenced(1, "a").await).await;
     assert!(follower.changes.is_empty());
     server.command("crash");
     follower.expect_change("the restart").await;

@@ -28,7 +28,7 @@ use fencedlock_testkit::{
 use tokio_postgres::Client;
 
 /// The stored formats whose guards differ from those that this version installs.
-const OUTDATED: RangeInclusive<usize> = 1..=5;
+const OUTDATED: RangeInclusive<usize> = 1..=6;
 
 /// The samples of these stored formats. The first release has format 1.
 fn formats(range: RangeInclusive<usize>) -> Vec<StoredVersion> {
@@ -243,7 +243,7 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
 /// A manually installed guard works unchanged. If it is outdated, it has no proof until the current script is applied.
 #[tokio::test]
 async fn a_manually_installed_guard_keeps_working() {
-    for (format, stored) in (1..).zip(versions()) {
+    for stored in formats(OUTDATED) {
         let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "stock-db");
         let backend = guard.backend(&db, "looker");
@@ -253,13 +253,9 @@ async fn a_manually_installed_guard_keeps_working() {
         assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
 
         let request = ExamineRequest::default();
-        if OUTDATED.contains(&format) {
-            let examined = assert_outdated(&backend, &request).await;
-            assert!(examined.voids_proof, "a stored proof must not count");
-            assert_eq!(examined.fence.unwrap().epoch.get(), 2);
-        } else {
-            assert_proven(&backend, &request).await;
-        }
+        let examined = assert_outdated(&backend, &request).await;
+        assert!(examined.voids_proof, "a stored proof must not count");
+        assert_eq!(examined.fence.unwrap().epoch.get(), 2);
 
         let replaced = db.session_with_claim(&guard.claim("2@web-b")).await;
         assert_eq!(activate(&backend, 3, "web-c").await, Activation::Activated);

@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_core::{api::GuardMode, epoch::Epoch};
+use fencedlock_core::{
+    api::{GuardMode, WritesPerEpoch},
+    epoch::Epoch,
+};
 use fencedlock_postgres::{BoundaryRef, Postgres, with_schedulers};
 use fencedlock_store::{
     Activation, Backend, ConnectionSource, ExamineRequest, Owner, Urgency,
@@ -22,6 +25,8 @@ use fencedlock_test_servers::{
 use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::future::join_all;
 use tokio::task::JoinSet;
+
+use crate::conditional::{App, HELD};
 
 use crate::{changes::Follower, defects::TAKE_LOCK};
 
@@ -310,7 +315,7 @@ async fn activations_proofs_and_checks_follow_a_promotion_while_the_former_prima
         .batch_execute(&format!("set fencedlock.claim = '{}'", claim(1, "a")))
         .await
         .unwrap();
-    let mut follower = Follower::settled(&db, &boundary).await;
+    let mut follower = Follower::settled(&boundary).await;
 
     // The defect: an activation on a connection that was opened before the address moved.
     let kept = connect(&on(proxy.address.port(), &db.operator)).await;
@@ -322,7 +327,7 @@ async fn activations_proofs_and_checks_follow_a_promotion_while_the_former_prima
         text(&kept, &format!("select {function}_activate(3, 'c')")).await,
         "activated"
     );
-    assert_eq!(sqlstate(&former_owner, WRITE).await, "ok");
+    assert_eq!(sqlstate(&former_owner, WRITE).await, "40001");
 
     assert_eq!(
         boundary.observe().await.unwrap().fence.unwrap().epoch.get(),
@@ -344,8 +349,10 @@ async fn activations_proofs_and_checks_follow_a_promotion_while_the_former_prima
 
 #[tokio::test]
 async fn an_open_session_does_not_hide_a_changed_default() {
-    let db = Db::new().await;
-    let boundary = db.fenced(1, "a").await;
+    let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
+    let (db, boundary) = (&app.db, app.boundary(HELD, WritesPerEpoch::Many));
+    let examine =
+        async |boundary: &dyn Backend| boundary.report(&ExamineRequest::default()).await.unwrap();
     assert_eq!(examine(&boundary).await.not_durable(), None);
     db.admin
         .batch_execute(&format!(

@@ -454,30 +454,11 @@ async fn a_server_that_hides_its_timeline_is_proven() {
         "{:?}",
         examined.unfinished()
     );
-    assert!(
-        examined
-            .notes()
-            .iter()
-            .any(|note| note.contains("does not expose its timeline")),
-        "{:?}",
-        examined.notes()
-    );
     assert_eq!(
-        examined.server, before.server,
-        "the control file has the same timeline"
-    );
-    db.admin
-        .batch_execute("revoke execute on function pg_control_checkpoint() from public")
-        .await
-        .unwrap();
-    let examined = examine(&boundary).await;
-    assert!(
-        conclude(&examined, None, Some(1), Timestamp::now())
-            .1
-            .is_some()
-            && examined.server.contains("timeline unknown"),
-        "{}",
-        examined.server
+        examined.server,
+        before
+            .server
+            .replace("timeline 00000001", "timeline unknown")
     );
 }
 

@@ -138,7 +138,7 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
     let expected = [
         "job",
         "op_tables",
-        "pg_monitor",
+        "pg_read_all_stats",
         "pg_signal_backend",
         "schema_owner",
         "web",

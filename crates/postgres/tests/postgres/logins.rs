@@ -178,7 +178,7 @@ async fn a_new_grant_causes_an_examination_in_mode_observe() {
         .unwrap();
     let boundary = db.boundary(GuardMode::Observe);
     activate(&boundary, 1, "a").await;
-    let mut follower = Follower::settled(&db, &boundary).await;
+    let mut follower = Follower::settled(&boundary).await;
     assert!(follower.is_quiet());
     db.admin
         .batch_execute(&format!("grant update on t to {login}"))

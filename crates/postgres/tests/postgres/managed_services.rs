@@ -37,24 +37,15 @@ async fn neon(server: &Server) {
         examined.notes().concat().contains("Neon cannot pause"),
         "{examined:#?}"
     );
+    assert_eq!(limits(&examined), [LimitName::NoClaimSeen]);
+
+    // A lost take matters only if a late worker can repeat an earlier one.
+    let examined = crate::takes::examine_external(&world.boundary(), 0).await;
     assert_eq!(
         limits(&examined),
         [LimitName::FailoverMayForget, LimitName::NoClaimSeen]
     );
     assert!(examined.limits()[0].message.starts_with("fsync is off"));
-
-    // The user can change this one.
-    world
-        .admin("alter role OPERATOR set synchronous_commit = off")
-        .await;
-    assert!(
-        world
-            .examine()
-            .await
-            .not_durable()
-            .unwrap()
-            .starts_with("synchronous_commit")
-    );
     world.admin("drop role neon_superuser").await;
 }
 

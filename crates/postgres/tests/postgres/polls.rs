@@ -19,7 +19,7 @@ struct Polls {
 impl Polls {
     fn of(boundary: &dyn Backend) -> Self {
         let (sender, results) = mpsc::unbounded_channel();
-        let on_poll = Arc::new(move |result| _ = sender.send(result));
+        let on_poll = Arc::new(move |result: Result<_, _>| _ = sender.send(result.map(drop)));
         let mut task = JoinSet::new();
         task.spawn(boundary.follow(Arc::new(drop), on_poll).unwrap());
         Self {

@@ -271,7 +271,7 @@ async fn unrelated_grants_and_the_operators_probes_cause_no_examination() {
     let world = World::new().await;
     let boundary = world.boundary();
     examine(&boundary).await;
-    let mut follower = Follower::start(&world.db, &boundary).await;
+    let mut follower = Follower::start(&boundary).await;
     follower.expect_change("the start").await;
     assert!(is_proven(&examine(&boundary).await));
     world
@@ -293,7 +293,7 @@ async fn unrelated_grants_and_the_operators_probes_cause_no_examination() {
         )
         .await
     ));
-    follower.pass_check(&world.db).await;
+    follower.pass_check().await;
     assert!(follower.is_quiet());
 }
 

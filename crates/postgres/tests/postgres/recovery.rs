@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use fencedlock_core::api::{GuardMode, LimitName};
+use fencedlock_core::api::GuardMode;
 use fencedlock_postgres::Postgres;
 use fencedlock_store::{
     Activation, Backend, ExamineRequest,
@@ -27,7 +27,7 @@ async fn an_activation_survives_a_crash_with_asynchronous_commits() {
     let server = Server::start("crash", &["synchronous_commit=off", "wal_writer_delay=10s"]);
     let db = Db::on(&server).await;
     let boundary = db.boundary(GuardMode::Enforce);
-    let before = proven_but_not_durable(&boundary).await;
+    let before = proven(&boundary).await;
     for epoch in 1..20 {
         assert_eq!(activate(&boundary, epoch, "a").await, Activation::Activated);
         server.command("crash");
@@ -42,6 +42,7 @@ async fn an_activation_survives_a_crash_with_asynchronous_commits() {
                 ))
                 .await
                 .unwrap();
+            assert_eq!(activate(&boundary, epoch, "a").await, Activation::Activated);
             assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002");
         }
     }
@@ -51,18 +52,7 @@ async fn an_activation_survives_a_crash_with_asynchronous_commits() {
         None,
         "the same server"
     );
-    let reason = after
-        .not_durable()
-        .expect("the durability problem is reported");
-    assert!(reason.contains("synchronous_commit"), "{reason}");
-}
-
-async fn proven_but_not_durable(boundary: &Postgres) -> Proven {
-    let examined = examine(boundary).await;
-    assert!(examined.not_durable().is_some());
-    conclude(&examined, None, Some(1), Timestamp::now())
-        .1
-        .unwrap()
+    assert_eq!(after.not_durable(), None);
 }
 
 #[tokio::test]
@@ -97,22 +87,10 @@ async fn non_durable_settings_are_reported() {
         .not_durable()
         .expect("the durability problem is reported");
     assert!(reason.contains("UNLOGGED"), "{reason}");
-    db.admin
-        .batch_execute(&format!(
-            "alter table {fence} set logged; alter role {} set synchronous_commit = off",
-            db.operator
-        ))
-        .await
-        .unwrap();
-    let reason = examine(&boundary)
-        .await
-        .not_durable()
-        .expect("the durability problem is reported");
-    assert!(reason.contains("synchronous_commit"), "{reason}");
 }
 
-/// A streaming standby that never got the last activation is promoted: the limit was named before, the proof
-/// is void, the fence shows that it went back, and the next activation puts it above.
+/// A streaming standby that never got the last activation is promoted: the proof is
+/// void, the fence shows that it went back, and the next activation puts it above.
 #[tokio::test]
 async fn a_failover_that_lost_the_last_activation_is_detected() {
     let server = Server::start("failover", &["wal_level=replica", "max_wal_senders=4"]);
@@ -128,12 +106,7 @@ async fn a_failover_that_lost_the_last_activation_is_detected() {
         "1",
     )
     .await;
-    let limits = examine(&boundary).await.limits();
-    assert_eq!(
-        limits[0].limit_name().unwrap(),
-        LimitName::FailoverMayForget
-    );
-    assert!(limits[0].message.contains("asynchronous"), "{limits:?}");
+    assert_eq!(examine(&boundary).await.limits(), []);
     let to_standby = Db {
         port,
         admin: connect(
@@ -189,8 +162,8 @@ async fn a_failover_that_lost_the_last_activation_is_detected() {
             "update t set v = v"
         )
         .await,
-        "ok",
-        "the former owner is admitted again"
+        "40001",
+        "no claim passes before the next activation"
     );
     assert_eq!(activate(&on_standby, 8, "b").await, Activation::Activated);
     assert_eq!(
@@ -276,10 +249,13 @@ async fn an_activation_counts_when_the_synchronous_standby_has_it() {
     is_visible(3).await;
     db.admin = connect(&db.url("postgres")).await;
     let function = "select oid::regproc::text from pg_proc where proname ~ '_activate$' and proname !~ 'canary'";
-    let alone = format!("select {}(3, 'b')", text(&db.admin, function).await);
+    let alone = format!(
+        "set synchronous_commit = local; select {}(3, 'b')",
+        text(&db.admin, function).await
+    );
     assert_eq!(
         text(&db.admin, &alone).await,
-        "unchanged",
+        "activated",
         "the function itself does not check replication"
     );
     assert_blocked(3, "b").await;
@@ -320,6 +296,14 @@ async fn an_activation_counts_when_the_synchronous_standby_has_it() {
         port: port.parse().unwrap(),
         ..db
     };
+    let fence = promoted
+        .boundary(GuardMode::Enforce)
+        .observe()
+        .await
+        .unwrap()
+        .fence;
+    assert_eq!(fence.unwrap().epoch.get(), 4);
+    activate(&promoted.boundary(GuardMode::Enforce), 4, "c").await;
     for (epoch, holder) in [(2, "a"), (3, "b")] {
         assert_eq!(
             sqlstate(

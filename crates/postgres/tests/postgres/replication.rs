@@ -1,22 +1,18 @@
 //! Standbys, subscriptions and backups beside a guarded table.
 
-use std::{
-    process::{Command, Stdio},
-    time::Instant,
-};
+use std::process::{Command, Stdio};
 
 use fencedlock_core::api::GuardMode;
-use fencedlock_store::Backend;
 use fencedlock_test_servers::{
     FindingsExt,
     postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
 };
 
-use crate::changes::Follower;
+use crate::{changes::Follower, takes::examine_external};
 
 const STREAMING: &str = "select count(*) from pg_stat_replication where state = 'streaming'";
 
-/// Only a standby that can be promoted without the last activation is a limit.
+/// With ordered tokens, a standby that can be promoted without the last take is a limit.
 #[tokio::test]
 async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     let server = Server::start("quorum", &["wal_level=logical"]);
@@ -27,9 +23,9 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         db.operator
     );
     db.admin.batch_execute(&grant).await.unwrap();
-    let boundary = db.fenced(7, "a").await;
+    let boundary = db.boundary(GuardMode::Enforce);
     let limits = async || {
-        examine(&boundary)
+        examine_external(&boundary, 0)
             .await
             .limits()
             .into_iter()
@@ -78,16 +74,12 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     )
     .await;
     until(&db.admin, STREAMING, "2").await;
-    let since = Instant::now();
     assert_eq!(
         limits().await,
         Vec::<String>::new(),
         "these clients cannot be promoted"
     );
-    assert_eq!(
-        boundary.replication_after(since)[0].1.replication.standbys,
-        []
-    );
+
     consumer.kill().unwrap();
     consumer.wait().unwrap();
     // A base backup streams WAL in a separate process.
@@ -149,11 +141,7 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         &format!("alter role {} set cnpg.config_sha256 = 'x'", db.operator),
     )
     .await;
-    text(
-        &db.admin,
-        "alter system set primary_conninfo = 'host=db-rw application_name=db-1 sslmode=require'",
-    )
-    .await;
+
     text(&db.admin, "alter system reset synchronous_standby_names").await;
     server.command("reload");
     until(
@@ -163,11 +151,10 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     )
     .await;
 
-    let (boundary, since) = (db.boundary(GuardMode::Enforce), Instant::now());
-    let limits = examine(&boundary).await.limits();
+    let limits = examine_external(&db.boundary(GuardMode::Enforce), 0)
+        .await
+        .limits();
     assert!(limits[0].message.contains("failoverQuorum"), "{limits:?}");
-    let (_, reading) = boundary.replication_after(since).pop().unwrap();
-    assert_eq!(reading.replication.own_name.as_deref(), Some("db-1"));
 }
 
 /// A cluster manager may empty `synchronous_standby_names` when a standby falls behind.
@@ -175,7 +162,8 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
 async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations() {
     let server = Server::start("fallback", &[]);
     let db = Db::on(&server).await;
-    let boundary = db.fenced(7, "a").await;
+    let boundary = db.boundary(GuardMode::Enforce);
+    examine_external(&boundary, 0).await;
     server.command(&format!("standby {}", server.dir.join("standby").display()));
     let replicate = async |names: &str, state: &str| {
         text(
@@ -192,19 +180,15 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
         .await;
     };
     replicate("*", "sync").await;
-    let mut follower = Follower::settled(&db, &boundary).await;
+    let mut follower = Follower::settled(&boundary).await;
+    follower
+        .expect_change("the first poll of a fence that workers move")
+        .await;
     assert!(follower.is_quiet());
-    let since = Instant::now();
     replicate("", "async").await;
     follower.expect_change("the asynchronous standby").await;
-    // The poll's own reading counts, in case the standby is gone before the proof starts.
-    let (_, polled) = boundary.replication_after(since).pop().unwrap();
     assert!(
-        polled.replication.is_at_risk && polled.replication.standby_names() == ["walreceiver"],
-        "{polled:?}"
-    );
-    assert!(
-        examine(&boundary).await.limits()[0]
+        examine_external(&boundary, 0).await.limits()[0]
             .message
             .contains("is asynchronous")
     );
@@ -376,7 +360,7 @@ mod extended {
     async fn a_client_that_has_not_started_to_replicate_is_no_standby() {
         let server = Server::start("connecting", &["wal_level=logical"]);
         let db = Db::on(&server).await;
-        let boundary = db.fenced(7, "a").await;
+        let boundary = db.boundary(GuardMode::Enforce);
         let url = server.url("postgres", &db.name);
         let separator = if url.contains('?') { '&' } else { '?' };
         // A logical subscriber, and a physical client that may turn out to be a backup.
@@ -393,7 +377,7 @@ mod extended {
             )
             .await;
             assert_eq!(
-                examine(&boundary).await.limits().len(),
+                examine_external(&boundary, 0).await.limits().len(),
                 0,
                 "replication={replication}"
             );

@@ -240,7 +240,7 @@ impl Installation {
         assert!(
             refused
                 .iter()
-                .all(|statement| statement.contains("pg_monitor, pg_signal_backend")),
+                .all(|statement| statement.contains("pg_read_all_stats, pg_signal_backend")),
             "{refused:?}"
         );
     }

@@ -17,7 +17,7 @@ use fencedlock_test_servers::{
 use tokio_postgres::Client;
 
 /// Tests the boundary as the operator does for a lock outside Kubernetes.
-async fn examine_external(boundary: &Postgres, floor: u64) -> Examination {
+pub async fn examine_external(boundary: &Postgres, floor: u64) -> Examination {
     boundary
         .examine_now(&ExamineRequest {
             moved_by: MovedBy::Owners {

@@ -186,7 +186,7 @@ async fn a_privilege_that_the_operator_may_not_grant_is_noticed_and_named() {
     world.admin("revoke OWNER from OPERATOR").await;
     let owner = guarded.take_over(1).await;
     guarded.prove("uid").await;
-    let mut follower = Follower::settled(&world.db, &guarded.boundary("uid")).await;
+    let mut follower = Follower::settled(&guarded.boundary("uid")).await;
     assert!(follower.is_quiet());
 
     world

@@ -9,7 +9,10 @@ use super::world::{
     INSERT, WRITE, World, attempt, begin, cases, run, take, take_with, ticket, write,
 };
 
-pub const NO_ROW_LOCK: (&str, &str) = ("claim = line for share", "claim = line");
+pub const NO_ROW_LOCK: (&str, &str) = (
+    "@is_of_this_incarnation@ for share",
+    "@is_of_this_incarnation@",
+);
 pub const NO_ADVISORY_LOCK: (&str, &str) = (
     "pg_advisory_xact_lock_shared(hashtextextended(line, 0))",
     "1",
@@ -41,7 +44,7 @@ cases! {
     of_two_simultaneous_takes_one_is_refused => "waits ok FL004",
         [(" and epoch = former_epoch", ""), ("wait interval := '20 ms'", "wait interval := '1 min'")] => "waits ok claim";
     a_ticket_comes_from_committed_rows => "same",
-        [("(select max(epoch) from @schema@.@keys@), pg", "pg_sequence_last_value(@epoch_oid@), pg")] => "higher";
+        [("return @last_take@", "return coalesce(pg_sequence_last_value(@epoch_oid@), 0)")] => "higher";
     bad_arguments_change_nothing => "FL003 FL003 FL003 FL003 FL003 FL003 FL003 FL003 ok claim",
         [("ticket between 0 and coalesce(pg_sequence_last_value(@epoch_oid@), 0)", "ticket >= 0")]
             => "claim FL003 FL003 FL003 FL003 FL003 FL003 FL003 FL002 claim";

@@ -49,7 +49,7 @@ async fn a_wildcard_follows_the_schema_and_its_exceptions() {
     world.admin("drop table t").await;
     world
         .db
-        .create_table("t", "(id int) partition by list (id)")
+        .create_table("t", "(id int primary key) partition by list (id)")
         .await;
     for (table, bound) in [("t_1", "for values in (1)"), ("t_2", "default")] {
         world
@@ -531,8 +531,19 @@ async fn a_take_outlasts_a_crash_and_a_prepared_transaction_blocks_its_key() {
     server.command("crash");
     let worker = world.worker().await;
     assert_eq!(
+        run(
+            &world.db.session("postgres").await,
+            &format!(
+                "select claim from {}_keys",
+                fencedlock_postgres::trigger("team", "db", "writer").replacen('_', ".", 1)
+            )
+        )
+        .await,
+        new
+    );
+    assert_eq!(
         [write(&worker, &old).await, write(&worker, &new).await],
-        ["FL002", "ok"]
+        ["FL002", "FL002"]
     );
 }
 

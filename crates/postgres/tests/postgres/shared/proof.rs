@@ -72,7 +72,7 @@ async fn the_probes_find_each_defect() {
             Probe::StaleRefused,
         ),
         (
-            &[(" and claim = line for share", " for share")],
+            &[(" end and claim = line", " end")],
             Probe::ForeignClaimRefused,
         ),
         (&[NO_ROW_LOCK], Probe::RaceRefused),

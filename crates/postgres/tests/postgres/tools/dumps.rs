@@ -47,11 +47,14 @@ async fn a_superuser_restores_the_guard_with_the_data() {
         let restore =
             format!(r#"pg_restore --clean --if-exists {options} --dbname="$ADMIN_URL" app.dump"#);
         application.shell(&restore, &[]);
+        if guard == (GuardMode::Enforce, false) {
+            assert_eq!(application.writes().await, ["ok", "40001", "40001"]);
+        }
+        application.take_over(9).await;
         application.check(&restore).await;
 
-        // The dump's fence admits an owner that has since been replaced.
+        // The dump's fence is that of an owner that has since been replaced.
         if guard == (GuardMode::Enforce, false) {
-            application.take_over(9).await;
             application.shell(&restore, &[]);
             assert_eq!(application.verdict().await.0, "Unproven NotActivated");
         }

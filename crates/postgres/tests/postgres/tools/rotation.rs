@@ -90,7 +90,7 @@ async fn a_new_exempt_login_is_noticed_between_examinations() {
     let application = with_administrator().await;
     let boundary = application.boundary();
     application.check("the installation").await;
-    let mut follower = Follower::settled(&application.world.db, &boundary).await;
+    let mut follower = Follower::settled(&boundary).await;
     follower
         .expect_change("the first poll of shared tables")
         .await;

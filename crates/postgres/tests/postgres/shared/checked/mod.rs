@@ -19,8 +19,8 @@ const NO_ADVISORY_LOCK: (&str, &str) = (
     "is_locked := 1",
 );
 const NO_LOCKING_READ: (&str, &str) = (
-    "epoch = its_epoch and claim = line for share",
-    "epoch = its_epoch and claim = line",
+    "@is_of_this_incarnation@ for share",
+    "@is_of_this_incarnation@",
 );
 const NO_REFUSAL: (&str, &str) = ("perform @schema@.@judge@(line, 'this database')", "null");
 const SWEEP_IGNORES_LOCK: (&str, &str) = (
