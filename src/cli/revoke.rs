@@ -6,7 +6,10 @@ use std::{
 };
 
 use fencedlock_admin::{
-    LockHandle, fencing, fencing::FencingReport, revoke, revoke::RevocationOutcome,
+    LockHandle, fencing,
+    fencing::FencingReport,
+    revoke,
+    revoke::{NewestFence, RevocationOutcome},
 };
 use fencedlock_core::{
     api::{FencedLock, ShortDuration},
@@ -130,22 +133,23 @@ async fn revoke_external(
     let started_at = Instant::now();
     let mut out = io::stdout();
 
-    let above = if lock.spec.has_database_epochs() {
+    let (above, unread) = if lock.spec.has_database_epochs() {
         writeln!(out, "{handle}: revoking the owners of all keys")?;
-        revoke::highest_epoch(handle, lock).await?
+        (revoke::highest_epoch(handle, lock).await?, Vec::new())
     } else {
-        let fence = revoke::newest_fence(handle, lock).await?;
+        let NewestFence { fence, unread } = revoke::newest_fence(handle, lock).await?;
         writeln!(
             out,
             "{handle}: revoking {}, which took epoch {}",
             quote_holder(&fence.holder),
             fence.epoch
         )?;
-        Some(fence.epoch)
+        (Some(fence.epoch), unread)
     };
 
     let outcome = revoke::raise_floor(handle, above, reason).await?;
-    let report = fencing::verify(handle, &outcome.lock, outcome.epoch).await?;
+    let mut report = fencing::verify(handle, &outcome.lock, outcome.epoch).await?;
+    report.doubt_unread(&unread);
 
     let result = if report.is_fenced() {
         "fenced"

@@ -88,6 +88,10 @@ pub enum StepError {
     #[error("there is nothing to revoke, because no worker has taken a fence")]
     NoFenceTaken,
     #[error(
+        "its owner is unknown, because the fence of write boundary {boundary:?} could not be read: {cause}"
+    )]
+    FenceUnread { boundary: String, cause: String },
+    #[error(
         "the term of {} has ended: {} owns the lock now. Nothing was revoked",
         quote_holder(.intended),
         quote_holder(.current)

@@ -59,6 +59,18 @@ impl FencingReport {
             .all(|boundary| !boundary.must_refuse || boundary.state.problem().is_none())
     }
 
+    /// Withdraws the result of the boundaries whose fence was unknown when the floor was chosen. Their owner may be
+    /// above that floor, where it looks like a later one.
+    pub fn doubt_unread(&mut self, unread: &[String]) {
+        for boundary in &mut self.boundaries {
+            if unread.contains(&boundary.name) && boundary.state.problem().is_none() {
+                let reason =
+                    "its fence could not be read before the revocation: repeat the command";
+                boundary.state = FencingState::Unproven(reason.to_owned());
+            }
+        }
+    }
+
     /// Like [`Self::is_complete`], and at least one boundary refuses.
     pub fn is_fenced(&self) -> bool {
         self.is_complete()

@@ -5,7 +5,7 @@
 //! invalidates its token. With `epochs: Database`, a higher floor voids the claims of all keys.
 
 use fencedlock_core::{
-    api::{Fence, FencedLock, FencedLockStatus, SHUT_OUT_ANNOTATION},
+    api::{Fence, FencedLock, FencedLockStatus, REVOKED_FLOOR_ANNOTATION, SHUT_OUT_ANNOTATION},
     epoch::{
         Epoch, EpochFloor, Holder,
         recorded::{Grant, GrantState},
@@ -15,6 +15,7 @@ use fencedlock_core::{
 use serde_json::{Value, json};
 
 use super::{
+    boundary_result::ExaminationResult,
     error::{MAX_ATTEMPTS, Result, StepError},
     examinations::examine,
     lock::{FenceWait, LockHandle, epoch_message},
@@ -59,7 +60,7 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
     for _ in 0..MAX_ATTEMPTS {
         let lock = handle.get().await?;
         let status = lock.status.clone().unwrap_or_default();
-        let (request, spec) =
+        let (request, patch) =
             if let Some(revoked) = status.revoked.as_ref().filter(|revoked| !revoked.ended) {
                 let revocation = Revocation {
                     term: revoked.term.clone(),
@@ -78,14 +79,20 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
                         revocation,
                         previous_epoch: Some(revoked.epoch),
                     },
-                    json!({"epochFloor": floor}),
+                    json!({
+                        "metadata": {"annotations": {REVOKED_FLOOR_ANNOTATION: floor.to_string()}},
+                        "spec": {"epochFloor": floor},
+                    }),
                 )
             } else if let Some(grant) = &status.grant {
                 let request = RevocationRequest {
                     revocation: Revocation::of(grant, reason),
                     previous_epoch: None,
                 };
-                (request, json!({"revoke": revocation_patch(grant, reason)}))
+                (
+                    request,
+                    json!({"spec": {"revoke": revocation_patch(grant, reason)}}),
+                )
             } else {
                 return Err(handle.error(StepError::NoOwner(epoch_message(&status))));
             };
@@ -100,11 +107,7 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
             }));
         }
 
-        if handle
-            .try_patch(&lock, json!({"spec": spec}))
-            .await?
-            .is_some()
-        {
+        if handle.try_patch(&lock, patch).await?.is_some() {
             return Ok(request);
         }
     }
@@ -169,27 +172,68 @@ fn timeout_cause(status: Option<&FencedLockStatus>) -> String {
     }
 }
 
-/// Returns the highest fence that an owner of a lock outside Kubernetes has taken.
-pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<Fence> {
+/// The owner of a lock outside Kubernetes, as its fences show it now.
+pub struct NewestFence {
+    /// The highest fence that an owner has taken.
+    pub fence: Fence,
+    /// The boundaries whose fence could not be read. It may be above the others.
+    pub unread: Vec<String>,
+}
+
+/// Has the operator read the lock's fences. Its last observation may be of an earlier owner.
+pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<NewestFence> {
+    let mut fences = Vec::new();
+    let mut failures = Vec::new();
+    for examined in examine(handle, lock).await? {
+        let taken_here = examined
+            .found
+            .filter(|boundary| lock.spec.is_taken_at(&boundary.spec));
+        let Some(boundary) = taken_here else { continue };
+        let recorded = boundary.status.and_then(|status| status.fence);
+
+        let (read, failure) = match examined.answer {
+            ExaminationResult::Made(drill) => (drill.epoch, drill.failure),
+            ExaminationResult::None(reason) => (None, Some(reason)),
+        };
+        failures.extend(
+            failure
+                .filter(|_| read.is_none())
+                .map(|cause| (examined.name, cause)),
+        );
+        fences.extend(latest_fence(recorded, read));
+    }
+
     // A fence above the floor without a holder was taken in a transaction that did not commit, and may be
     // valid.
     let is_taken =
         |fence: &Fence| !fence.holder.is_empty() || fence.epoch.get() > lock.spec.epoch_floor;
-
-    // Read the fences now: the operator's last observation may be of an earlier owner.
-    examine(handle, lock)
-        .await?
+    let newest = fences
         .into_iter()
-        .filter_map(|examined| {
-            examined
-                .found
-                .filter(|boundary| lock.spec.is_taken_at(&boundary.spec))?
-                .status?
-                .fence
-        })
         .filter(is_taken)
-        .max_by_key(|fence| fence.epoch)
-        .ok_or_else(|| handle.error(StepError::NoFenceTaken))
+        .max_by_key(|fence| fence.epoch);
+
+    match (newest, failures.first().cloned()) {
+        (Some(fence), _) => Ok(NewestFence {
+            fence,
+            unread: failures.into_iter().map(|(name, _)| name).collect(),
+        }),
+        (None, Some((boundary, cause))) => {
+            Err(handle.error(StepError::FenceUnread { boundary, cause }))
+        }
+        (None, None) => Err(handle.error(StepError::NoFenceTaken)),
+    }
+}
+
+/// The fence in a status, unless a drill has read a higher epoch.
+fn latest_fence(recorded: Option<Fence>, read: Option<Epoch>) -> Option<Fence> {
+    let recorded_epoch = recorded.as_ref().map(|fence| fence.epoch);
+    let later = read.filter(|_| read > recorded_epoch).map(|epoch| Fence {
+        epoch,
+        holder: String::new(),
+        activated_at: None,
+        generation: None,
+    });
+    later.or(recorded)
 }
 
 /// Returns the highest epoch that any database of the lock has issued. It is read now, because a new floor
@@ -215,7 +259,10 @@ pub async fn raise_floor(
     for _ in 0..MAX_ATTEMPTS {
         let lock = handle.get().await?;
         let floor = lock.spec.epoch_floor.max(above.map_or(0, Epoch::get)) + EXTERNAL_MARGIN;
-        if let Some(patched) = handle.try_patch(&lock, floor_patch(floor, reason)).await? {
+        let mut patch = floor_patch(floor, reason);
+        patch["metadata"]["annotations"][REVOKED_FLOOR_ANNOTATION] = floor.to_string().into();
+
+        if let Some(patched) = handle.try_patch(&lock, patch).await? {
             let epoch = Epoch::new(floor).map_err(|error| handle.error(error))?;
             let lock = handle.wait_until_observed(&patched).await?;
             return Ok(RevocationOutcome {
