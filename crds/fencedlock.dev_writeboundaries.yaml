@@ -1795,6 +1795,14 @@ spec:
                     description: The drill's start time.
                     format: date-time
                     type: string
+                  epoch:
+                    description: >-
+                      The epoch of the fence, as the drill read it. Absent if there is no fence, or
+                      if it could not be read.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 1
+                    type: integer
                   failure:
                     description: The reason why the drill could not run or ended early.
                     maxLength: 512
@@ -1930,6 +1938,14 @@ spec:
                 description: |-
                   The value of the guard's counter of refused writes when this status was written. The next operator
                   replica to read the counter continues from it.
+                format: int64
+                maximum: 9007199254740991
+                minimum: 0
+                type: integer
+              installedAtFloor:
+                description: |-
+                  The lock's `spec.epochFloor` when the guard in a SQL database was last found installed. If that guard is lost,
+                  the operator waits for a restore to bring it back, or for `fencedlock recover` to raise the floor.
                 format: int64
                 maximum: 9007199254740991
                 minimum: 0

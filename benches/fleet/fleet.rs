@@ -5,8 +5,8 @@ use std::{collections::HashMap, time::Duration};
 
 use fencedlock_core::api::{FencedLock, Verdict, WriteBoundary};
 use fencedlock_lab::bench::world::{is_granted, lease_spec};
-use fencedlock_test_servers::postgres::{Db, Server};
-use futures::{StreamExt, stream};
+use fencedlock_test_servers::postgres::{Db, Server, sqlstate};
+use futures::{StreamExt, future::join_all, stream};
 use k8s_openapi::api::{
     coordination::v1::Lease,
     core::v1::{Namespace, Secret},
@@ -87,6 +87,20 @@ impl Fleet {
             .for_each_concurrent(16, declare)
             .await;
         fleet
+    }
+
+    /// Waits until the first owner of each lock can write.
+    pub async fn until_writable(&self) {
+        let writers = join_all(self.databases.iter().map(|db| db.session(&db.writer))).await;
+        for lock in &self.locks {
+            let write = format!(
+                "set local fencedlock.claim = '{}/{1}=1@first'; delete from {1}",
+                lock.namespace, lock.name
+            );
+            while sqlstate(&writers[lock.database], &write).await != "ok" {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        }
     }
 
     pub async fn vacuum(&self) {

@@ -18,6 +18,7 @@
 
 mod fleet;
 mod mysql;
+mod restart;
 mod server;
 mod shared_server;
 mod tenants;
@@ -44,8 +45,9 @@ use kube::{
 };
 use server::ServerProcesses;
 
-const PARTS: [&str; 6] = [
+const PARTS: [&str; 7] = [
     "postgres",
+    "restart",
     "mysql",
     "tenants",
     "connections-postgres",
@@ -63,6 +65,7 @@ async fn main() {
     for part in selected_parts(&PARTS) {
         match part {
             "postgres" => postgres().await,
+            "restart" => restart::run().await,
             "mysql" => mysql().await,
             "connections-postgres" => shared_server::postgres_connections().await,
             "connections-mysql" => shared_server::mysql_connections().await,

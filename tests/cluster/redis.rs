@@ -2,10 +2,11 @@
 //! refuses the former owner.
 
 use fencedlock_core::api::{
-    BoundaryType, BoundaryVerdict, FencedLockStatus, GuardMode, Verdict, WriteBoundary,
+    BoundaryType, BoundaryVerdict, FencedLockStatus, GuardMode, StandbyState, Verdict,
+    WriteBoundary,
 };
 use fencedlock_lab::{Lab, is_active, lease::acquired_at};
-use fencedlock_test_servers::redis::Server;
+use fencedlock_test_servers::redis::{Server, wait_for_reply};
 use fencedlock_testkit::eventually;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
@@ -70,6 +71,51 @@ pub fn is_enforced_at_redis(status: &FencedLockStatus) -> bool {
     status.boundaries.iter().any(|boundary| {
         (boundary.type_, boundary.mode) == (Some(BoundaryType::Redis), Some(GuardMode::Enforce))
     })
+}
+
+/// The operator cannot log in to this replica, so it may admit a former owner if it is promoted.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_replica_is_remembered_until_it_is_forgotten() {
+    let (lab, server) = (Lab::new().await, Server::new());
+    let operator = lab.operator_with_short_timers().await;
+    declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
+    let until_standby = async |state| {
+        let has_state = |boundary: Option<&WriteBoundary>| {
+            let known =
+                boundary.and_then(|boundary| boundary.status.as_ref()?.replication.as_ref());
+            known.is_some_and(|known| known.standbys.iter().any(|standby| standby.state == state))
+        };
+        lab.until_boundary("redis", &format!("a standby that is {state:?}"), has_state)
+            .await;
+    };
+
+    let mut replica = server.replica(&[]);
+    replica.query("ACL SETUSER fencedlock off").await;
+    replica.query("CLIENT KILL USER fencedlock").await;
+    until_standby(StandbyState::AtRisk).await;
+
+    // It disconnects while no operator runs.
+    operator.stop().await;
+    replica.kill();
+    wait_for_reply(&server, "INFO replication", "connected_slaves:0").await;
+    let _operator = lab.operator_with_short_timers().await;
+    lab.until("a", "LimitNotAccepted", |status| {
+        status.reason.as_deref() == Some("LimitNotAccepted")
+    })
+    .await;
+
+    eventually("the replica to be forgotten", async || {
+        let output = lab.fencedlock(&["forget-standby", "a"]);
+        output
+            .contains("write boundary \"redis\": forgot standby")
+            .then_some(())
+            .ok_or(output)
+    })
+    .await;
+    assert!(
+        lab.fencedlock(&["forget-standby", "a"])
+            .contains("no standby is missing")
+    );
 }
 
 /// A worker's `fencedlock run` stalls, so its Lease expires while its command keeps writing.

@@ -120,8 +120,8 @@ async fn after_a_restore_the_next_epoch_is_above_everything() {
                     "update t set v = 'old'"
                 )
                 .await,
-                "ok",
-                "{case}: the former owner is admitted before recovery"
+                "40001",
+                "{case}: the guard admits no claim before the next activation"
             );
         }
         let restored = lab.locks().get("a").await.unwrap();

@@ -443,6 +443,9 @@ pub struct Drill {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
     pub activation_microseconds: Option<u64>,
+    /// The epoch of the fence, as the drill read it. Absent if there is no fence, or if it could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<Epoch>,
     /// The reason why the drill could not run or ended early.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]

@@ -8,8 +8,9 @@ use fencedlock_core::{
     api::{
         self, Fence, FencedLock, ReplicationStatus, RiskAcceptance, WriteBoundary,
         WriteBoundaryStatus,
+        conditions::{boundary::GUARD_INSTALLED, find},
     },
-    epoch::Epoch,
+    epoch::{Epoch, EpochFloor},
     util::text::{shorten, truncate_to_seconds},
 };
 use fencedlock_rules::{
@@ -20,7 +21,7 @@ use fencedlock_rules::{
     },
     spec::acceptance,
 };
-use fencedlock_store::{Owner, fence};
+use fencedlock_store::{Owner, fence, restore::GuardHistory};
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
@@ -308,8 +309,36 @@ fn next_status(
         problems: Vec::new(),
     };
 
+    next.installed_at_floor = installed_at_floor(observed, &next);
     next.problems = problems::of_boundary(observed, facts, evaluation, &next);
     next
+}
+
+/// The next `status.installedAtFloor`. It follows the lock's floor only while proof attempts find the guard.
+fn installed_at_floor(
+    observed: &BoundarySnapshot<'_>,
+    next: &WriteBoundaryStatus,
+) -> Option<EpochFloor> {
+    let boundary = observed.boundary;
+    let has_sql_guard =
+        boundary.spec.type_.kind().guards_tables && boundary.spec.guard_mode().is_some();
+    let floor = observed
+        .lock
+        .filter(|_| has_sql_guard)
+        .map(|lock| lock.spec.epoch_floor);
+
+    let is_installed = observed.evidence.seen().is_some_and(|seen| seen.examined)
+        && find(&next.conditions, GUARD_INSTALLED)
+            .is_some_and(|condition| condition.status == "True");
+    let was_installed =
+        next.fence.is_some() || GuardHistory::of(boundary, None) != GuardHistory::New;
+
+    if is_installed {
+        floor.or(next.installed_at_floor)
+    } else {
+        next.installed_at_floor
+            .or_else(|| floor.filter(|_| was_installed))
+    }
 }
 
 /// The next `status.orphanedGuards`. Only an attempt at a proof sees the other guards.

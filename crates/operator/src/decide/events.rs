@@ -71,7 +71,7 @@ pub(crate) fn boundary(
     // A void proof needs no Event if a new one has replaced it at once, as after a switchover.
     let void = void.filter(|_| after.proof.is_none() && after.reason() != Some(Reason::ProofVoid));
     events.extend(void.map(|note| warning("ProofVoid", note)));
-    events.extend(rolled_back.map(|note| warning("FenceRolledBack", note)));
+    events.extend(rolled_back.map(fence_rolled_back));
     events.extend((results.refused > 0).then(|| refused_writes(results, after.observed.is_some())));
 
     events
@@ -81,6 +81,10 @@ pub(crate) fn boundary(
 fn expires_soon(conditions: &[Condition]) -> Option<&Condition> {
     find(conditions, on_boundary::ACCEPTANCE_LASTS)
         .filter(|c| c.reason == Reason::RiskAcceptanceExpiresSoon)
+}
+
+pub(super) fn fence_rolled_back(note: &str) -> EventDraft {
+    warning("FenceRolledBack", note)
 }
 
 fn warning(reason: &'static str, note: impl Into<String>) -> EventDraft {

@@ -146,15 +146,27 @@ fn has_kept_commits(known: &ReplicationStatus, former: &str, reading: &Reading) 
     !is_at_risk(known) && (continues || reading.replication.is_renamed_by_restart)
 }
 
-/// Records that a fence that the workers move has fallen. Later takes hide that, but restored owners stay admitted.
-pub(crate) fn fence_rolled_back(known: &mut ReplicationStatus, lock: &LockFacts) {
-    if known.recovery.is_none() {
-        require_recovery(
-            known,
-            "the database went back to an earlier epoch".to_owned(),
-            lock,
-        );
+/// Records that a fence that the workers move has fallen from epoch `from`. Later takes hide that, but the epochs may repeat,
+/// and a load into the guard's own tables admits their earlier owners.
+pub(crate) fn fence_rolled_back(known: &mut ReplicationStatus, lock: &LockFacts, from: u64) {
+    // A pending recovery covers the loss, unless the fence had reached its floor.
+    let is_covered = known
+        .recovery
+        .as_ref()
+        .is_some_and(|recovery| recovery.continues_above.is_none_or(|floor| from < floor));
+    if is_covered {
+        return;
     }
+
+    let lock = LockFacts {
+        highest_epoch: lock.highest_epoch.max(from),
+        ..*lock
+    };
+    require_recovery(
+        known,
+        "the database went back to an earlier epoch".to_owned(),
+        &lock,
+    );
 }
 
 pub(super) fn require_recovery(known: &mut ReplicationStatus, cause: String, lock: &LockFacts) {

@@ -46,6 +46,14 @@ pub(crate) fn replication_from_verdict(boundary: &WriteBoundary) -> ReplicationS
     known
 }
 
+/// Drops the standbys of a SQL database, which statuses up to format 6 remember. A pending recovery stays.
+pub(crate) fn forget_standbys(known: &mut ReplicationStatus) {
+    *known = ReplicationStatus {
+        recovery: known.recovery.take(),
+        ..ReplicationStatus::default()
+    };
+}
+
 /// Reconstructs a term from the grant, since the status may predate the `terms` field.
 pub(super) fn term_from_grant(status: &FencedLockStatus) -> Option<OwnerTerm> {
     let grant = status.grant.as_ref()?;

@@ -18,6 +18,7 @@ pub(crate) mod observing;
 pub(crate) mod orphans;
 pub(crate) mod problems;
 mod refusals;
+pub(crate) mod rollback;
 mod standbys;
 mod taken;
 mod terms;

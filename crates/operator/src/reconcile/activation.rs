@@ -11,7 +11,7 @@ use tokio::{sync::Notify, time::Instant};
 
 use crate::{
     decide::{
-        BoundaryEntry, BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence,
+        self, BoundaryEntry, BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence,
         boundary::has_published_proof, closing::owner_at,
     },
     facts::fences::waker,
@@ -174,6 +174,39 @@ pub(crate) fn activate(
         work,
         wake,
     ))
+}
+
+/// Activates the lock's active grant or revocation once more, after the boundary's database was restarted or restored. No
+/// status changes. The next poll asks again if this fails.
+pub(super) fn readmit(shard: &Arc<Shard>, lock: &FencedLock, boundary: &WriteBoundary) {
+    let owner = decide::boundary::owner(Some(lock), |_| false);
+    let Some((owner, backend)) = owner.zip(shard.backends.backend(boundary, Some(lock))) else {
+        return;
+    };
+
+    let key = key_of(boundary);
+    let timeout = shard.settings.backend_timeout;
+    let proofs = Arc::clone(&shard.jobs.proofs);
+    let gate = shard.jobs.cleanups.gate(&key);
+    let is_abandoned = is_abandoned(shard, key.clone(), key_of(lock));
+
+    tokio::spawn(async move {
+        let _shared = gate.read().await;
+        if is_abandoned() {
+            return;
+        }
+
+        let started = Instant::now();
+        match with_backend_timeout(&*backend, timeout, backend.activate(&owner, false)).await {
+            Ok(Handover::Finished(fencedlock_store::Activation::Activated)) => {
+                tracing::info!(boundary = %key, epoch = %owner.epoch, "activated the fence again after a restart or a restore");
+                proofs.fence_activated(&key, &owner, started);
+            }
+            outcome => {
+                tracing::debug!(boundary = %key, ?outcome, "did not activate the fence again")
+            }
+        }
+    });
 }
 
 /// Returns the outcome of a handover that has finished. Any other handover is noted in the boundary's proof state and

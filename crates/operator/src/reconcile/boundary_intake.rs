@@ -96,7 +96,7 @@ fn follow_recovery(
         && !proofs.is_recovering(key)
         && decide::boundary::is_taken_fence_rolled_back(boundary, lock, read)
     {
-        failovers.fence_rolled_back(key);
+        failovers.fence_rolled_back(key, read.get());
     }
 
     let progress = Progress {

@@ -9,6 +9,7 @@ use fencedlock_store::{
 };
 use k8s_openapi::jiff::Timestamp;
 
+use super::polled_fences;
 use crate::{
     decide, facts,
     facts::boundary::is_activated,
@@ -164,7 +165,11 @@ fn watch_for_changes(
         let on_change = change_callback(shard, key);
         let queue = shard.boundary_queue.clone();
         let key = key.clone();
-        (on_change, move || queue.push(&key))
+        (
+            on_change,
+            polled_fences::callback(shard, boundary),
+            move || queue.push(&key),
+        )
     };
 
     shard.jobs.boundary_watches.follow(

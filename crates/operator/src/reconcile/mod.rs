@@ -6,5 +6,6 @@ mod boundary_intake;
 mod boundary_jobs;
 pub(crate) mod deletion;
 pub(crate) mod lock;
+mod polled_fences;
 pub(crate) mod release;
 pub(crate) mod unclassified;

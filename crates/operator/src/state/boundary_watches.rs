@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_store::{Backend, Change, ChangeCallback, PollCallback};
+use fencedlock_store::{Backend, Change, ChangeCallback, PollCallback, PolledFence};
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
@@ -28,26 +28,34 @@ pub(crate) struct BoundaryWatches(Mutex<HashMap<ObjectKey, Watch>>);
 
 impl BoundaryWatches {
     /// Starts watching the boundary's current generation, unless it is already watched. `callbacks` returns
-    /// the callback for changes, and one that is called when the store's reachability changes.
-    pub(crate) fn follow<W: Fn() + Send + Sync + 'static>(
+    /// the callbacks for changes, for each fence that a poll reads, and for a change of the store's reachability.
+    pub(crate) fn follow<
+        F: Fn(PolledFence) + Send + Sync + 'static,
+        W: Fn() + Send + Sync + 'static,
+    >(
         &self,
         key: &ObjectKey,
         version: SpecVersion,
         backend: &dyn Backend,
         outage_tolerance: Duration,
-        callbacks: impl FnOnce() -> (ChangeCallback, W),
+        callbacks: impl FnOnce() -> (ChangeCallback, F, W),
     ) {
         let mut all = self.0.lock();
         if all.get(key).is_some_and(|watch| watch.version == version) {
             return;
         }
 
-        let (on_change, wake) = callbacks();
+        let (on_change, on_fence, wake) = callbacks();
         let reachability = Arc::new(Mutex::new(Reachability::new(
             outage_tolerance,
             Instant::now(),
         )));
-        let on_poll = poll_callback(Arc::clone(&reachability), Arc::clone(&on_change), wake);
+        let on_poll = poll_callback(
+            Arc::clone(&reachability),
+            Arc::clone(&on_change),
+            on_fence,
+            wake,
+        );
 
         let mut task = JoinSet::new();
         if let Some(watch) = backend.follow(on_change, on_poll) {
@@ -84,9 +92,14 @@ impl BoundaryWatches {
 fn poll_callback(
     reachability: Arc<Mutex<Reachability>>,
     on_change: ChangeCallback,
+    on_fence: impl Fn(PolledFence) + Send + Sync + 'static,
     wake: impl Fn() + Send + Sync + 'static,
 ) -> PollCallback {
     Arc::new(move |result| {
+        if let Ok(Some(fence)) = result {
+            on_fence(fence);
+        }
+
         let mut state = reachability.lock();
         let was_down = state.is_down();
         let has_changed = state.record(result.map(drop), Instant::now());

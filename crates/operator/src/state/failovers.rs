@@ -130,7 +130,8 @@ impl Failovers {
         let mut all = self.0.lock();
         let key = key_of(boundary);
         let previous = all.remove(&key);
-        if !boundary.spec.type_.kind().has_standbys {
+        let kind = boundary.spec.type_.kind();
+        if !kind.has_standbys && !kind.guards_tables {
             return;
         }
 
@@ -148,6 +149,10 @@ impl Failovers {
             .and_then(|status| status.replication.as_ref());
         if recorded != memory.recorded.as_ref() {
             memory.adopt(recorded);
+        }
+
+        if !kind.has_standbys {
+            migrations::forget_standbys(&mut memory.known);
         }
 
         if recorded == Some(&memory.known) {
@@ -216,10 +221,10 @@ impl Failovers {
         self.0.lock().get(key).map(|memory| memory.known.clone())
     }
 
-    /// Records that a fence that the workers move has fallen.
-    pub(crate) fn fence_rolled_back(&self, key: &ObjectKey) {
+    /// Records that a fence that the workers move has fallen from epoch `from`.
+    pub(crate) fn fence_rolled_back(&self, key: &ObjectKey, from: u64) {
         if let Some(memory) = self.0.lock().get_mut(key) {
-            failover::fence_rolled_back(&mut memory.known, &memory.lock);
+            failover::fence_rolled_back(&mut memory.known, &memory.lock, from);
         }
     }
 

@@ -17,7 +17,7 @@ pub struct BoundaryTraits {
     pub counts_refusals: bool,
     /// Whether it is a server other than the API server, which can fail while statuses are still written.
     pub is_outside_cluster: bool,
-    /// Whether its server can fail over to a standby that lacks the latest fence.
+    /// Whether the operator remembers its standbys, because a promoted one may admit a former owner.
     pub has_standbys: bool,
     /// Whether its targets are tables in a SQL database.
     pub guards_tables: bool,

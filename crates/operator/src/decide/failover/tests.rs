@@ -213,6 +213,7 @@ fn a_users_floor_recovers_keys_only_once_their_database_has_applied_it() {
             floor: Some(5),
             ..LOCK
         },
+        0,
     );
     for (floor, applied_floor, expected) in [(5, 5, "recover"), (9, 5, "recover"), (9, 9, "")] {
         let keys = Some(KeyFences {

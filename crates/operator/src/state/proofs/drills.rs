@@ -48,6 +48,7 @@ impl Drills {
             took_microseconds: 0,
             server: None,
             activation_microseconds: None,
+            epoch: None,
             failure: None,
             probes: Vec::new(),
             refused: None,
@@ -85,6 +86,7 @@ impl Drills {
             activation_microseconds: activation
                 .filter(|duration| !duration.is_zero())
                 .map(proof::micros),
+            epoch: found.fence.as_ref().map(|fence| fence.epoch),
             failure: found
                 .findings
                 .unfinished()

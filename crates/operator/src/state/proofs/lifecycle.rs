@@ -285,10 +285,17 @@ impl Lifecycle {
         now: Instant,
         date: Timestamp,
     ) -> Next {
+        // A revocation does not wait for the backoff of an unrelated fault.
+        let has_higher_floor = moved_by
+            .floor()
+            .zip(self.schedule.moved_by.floor())
+            .is_some_and(|(floor, applied)| floor > applied);
+
         match attempt {
             ExaminationState::Idle => {}
             ExaminationState::Failed(backoff) => {
-                let has_changed = self.schedule.needs_reexamination && !is_running;
+                let has_changed =
+                    (self.schedule.needs_reexamination || has_higher_floor) && !is_running;
                 if !backoff.is_zero() && !has_changed && self.drills.pending(boundary).is_none() {
                     return Next::Wait(backoff);
                 }
@@ -303,7 +310,7 @@ impl Lifecycle {
             }
         }
 
-        let mut ends_backoff = self.schedule.needs_reexamination;
+        let mut ends_backoff = self.schedule.needs_reexamination || has_higher_floor;
         if let Some(request) = self.drills.pending(boundary) {
             // A drill ignores the schedule, and needs a proof attempt that starts after the request.
             self.schedule.urgency = Urgency::Urgent;
@@ -353,6 +360,7 @@ impl Lifecycle {
         request.is_activated =
             fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
         request.moved_by = self.schedule.moved_by;
+        request.is_drill = self.drills.running.is_some();
 
         // Any change from here on triggers another proof attempt.
         self.schedule.needs_reexamination = false;
