@@ -19,7 +19,7 @@ pub(super) enum Command {
     Revoke(revoke::Args),
     /// Recover from a restore: fence all earlier owners and continue with higher epochs
     Recover(recover::Args),
-    /// Declare that the missing standbys of a lock's databases are gone for good
+    /// Declare that the missing replicas of a lock's Redis servers are gone for good
     ForgetStandby(forget_standby::Args),
     /// Discard the writes that a lock's guards have counted in mode Observe
     ResetCounts(reset_counts::Args),

@@ -24,7 +24,7 @@ pub(super) struct Args {
 }
 
 const LONG_HELP: &str = "\
-An asynchronous standby that disconnects could still be promoted, and would then admit a former
+A Redis replica that disconnects could still be promoted, and might then admit a former
 owner. So the lock keeps the limit FailoverMayForget for a day, unless you run this command.
 
 Run it once none of the lock's missing standbys can be promoted any more. It does not affect

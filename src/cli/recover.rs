@@ -57,7 +57,8 @@ restore, restart the operator if etcd was restored, run this command, start the 
 
 It raises spec.epochFloor above every recorded epoch. If the lock has an owner, it revokes that
 term; otherwise it acquires and releases the Lease. Every enforcing boundary then refuses all
-earlier owners. It never lowers an epoch, and is safe to repeat.
+earlier owners. It never lowers an epoch, and is safe to repeat. It also lets the operator install a
+guard that a dump has not brought, so do not run it before the load has ended.
 
 Also run it after an external lock service was restored or lost its state, and once after moving a
 lock from a Lease to such a service. The operator recovers from a failover by itself, unless the
