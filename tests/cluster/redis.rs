@@ -89,7 +89,7 @@ async fn a_lost_replica_is_remembered_until_it_is_forgotten() {
             .await;
     };
 
-    let mut replica = server.replica(&[]);
+    let mut replica = server.replica(&["aclfile {dir}/users.acl"]);
     replica.query("ACL SETUSER fencedlock off").await;
     replica.query("CLIENT KILL USER fencedlock").await;
     until_standby(StandbyState::AtRisk).await;
