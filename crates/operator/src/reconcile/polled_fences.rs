@@ -38,6 +38,11 @@ fn follow(shard: &Arc<Shard>, key: &ObjectKey, watch: &Mutex<EpochWatch>, fence:
         return;
     };
 
+    if has_first_owner(&boundary, fence) {
+        shard.jobs.proofs.examine_now(key);
+        shard.boundary_queue.push(key);
+    }
+
     let fallen_from = watch.lock().observe(fence.epoch, recorded_epoch(&boundary));
     if fallen_from.is_none() && !fence.awaits_activation {
         return;
@@ -59,6 +64,17 @@ fn follow(shard: &Arc<Shard>, key: &ObjectKey, watch: &Mutex<EpochWatch>, fence:
         shard.caches.failovers.fence_rolled_back(key, from);
         shard.boundary_queue.push(key);
     }
+}
+
+/// Whether a proven single fence that the status shows as closed has risen. Takes cause no proof otherwise, so the lock
+/// would have no owner for a whole interval after each restart.
+fn has_first_owner(boundary: &WriteBoundary, polled: PolledFence) -> bool {
+    let status = boundary
+        .status
+        .as_ref()
+        .filter(|status| status.keys.is_none() && status.proof.is_some());
+    let recorded = status.and_then(|status| status.fence.as_ref());
+    recorded.is_some_and(|fence| fence.holder.is_empty() && fence.epoch.get() < polled.epoch)
 }
 
 fn recorded_epoch(boundary: &WriteBoundary) -> u64 {

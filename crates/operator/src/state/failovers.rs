@@ -108,6 +108,11 @@ impl Memory {
             }
         }
 
+        // Without standbys, a status has this field only until another process has finished the recovery.
+        if recorded.is_none() && self.recorded.as_ref() == Some(&self.known) {
+            self.known.recovery = None;
+        }
+
         self.recorded = recorded.cloned();
     }
 

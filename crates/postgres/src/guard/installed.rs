@@ -412,7 +412,7 @@ impl InstalledGuard {
 
     /// Whether a table that is declared by name took the place of a guarded one. A table without a trigger is
     /// new instead, if it did not exist at installation or every guarded table is still there.
-    pub(super) fn is_a_table_replaced(&self, record: &FenceRecord) -> bool {
+    fn is_a_table_replaced(&self, record: &FenceRecord) -> bool {
         let awaited = record
             .guarded
             .iter()

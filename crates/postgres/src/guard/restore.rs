@@ -28,6 +28,8 @@ const HAS_ORIGINAL_INDEX: [(&str, &str); 1] = [(
 pub(crate) struct LoadState {
     /// A table whose rows may not have been loaded yet.
     table_without_key: Option<String>,
+    /// Whether that is true of any table, including the canary's.
+    lacks_a_key: bool,
     lacks_canary_trigger: bool,
     /// If a dump has created the fence's table, a text that identifies this copy of it.
     copy: Option<String>,
@@ -37,10 +39,8 @@ impl LoadState {
     /// Reads only the catalogue.
     pub(crate) async fn read(reader: Reader<'_>, names: &ObjectNames) -> Result<Self, StoreError> {
         let canary = names.canary();
-        let tables: Vec<_> = ["fence", "keys", "extended", "thing"]
-            .into_iter()
-            .flat_map(|table| [names.plain(table), canary.plain(table)])
-            .collect();
+        let [own_tables, canary_tables] = [names, &canary]
+            .map(|names| ["fence", "keys", "extended", "thing"].map(|table| names.plain(table)));
 
         let sql = render(
             include_str!("../queries/loaded_guard.sql"),
@@ -52,8 +52,9 @@ impl LoadState {
                 &[
                     &SCHEMA,
                     &names.plain("fence"),
-                    &tables,
+                    &own_tables.as_slice(),
                     &canary.plain("thing"),
+                    &canary_tables.as_slice(),
                 ],
             )
             .await?;
@@ -63,6 +64,7 @@ impl LoadState {
 
         Ok(Self {
             table_without_key: row.get("table_without_key"),
+            lacks_a_key: row.get("lacks_a_key"),
             lacks_canary_trigger: row.get("lacks_canary_trigger"),
             copy: row.get("copy"),
         })
@@ -71,7 +73,9 @@ impl LoadState {
     /// Fails while the guard's own tables are being dropped or loaded. Its fence must not be moved then.
     pub(crate) fn require_own_tables(&self, names: &ObjectNames) -> Result<(), StoreError> {
         self.table_without_key.as_ref().map_or(Ok(()), |table| {
-            let awaited = format!("the rows and the primary key of {SCHEMA}.{table}");
+            let awaited = format!(
+                "the rows and the primary key of {SCHEMA}.{table}. If it was interrupted, repeat it, or drop that schema"
+            );
             Err(awaiting_restore(&awaited, &names.lock))
         })
     }
@@ -146,8 +150,8 @@ pub(crate) async fn require_no_load(
     };
 
     let is_new_copy = state.is_new_copy(record);
-    if is_new_copy && state.lacks_canary_trigger {
-        return wait_for("the guard's triggers");
+    if state.lacks_a_key || is_new_copy && state.lacks_canary_trigger {
+        return wait_for("the guard's keys and triggers");
     }
 
     let mut incomplete = installed
@@ -168,29 +172,22 @@ pub(crate) async fn require_no_load(
     })
 }
 
-/// Whether a declared table may have taken the place of a guarded one.
+/// Whether a table or a partition may have taken the place of a guarded one.
 fn is_replacement(installed: &InstalledGuard, record: &FenceRecord, table: &GuardedTable) -> bool {
     let is_gone = |oid: &Oid| {
         *oid != NOT_YET_CREATED && installed.tables.iter().all(|table| table.oid != *oid)
     };
-    let has_predecessor = if table.is_by_wildcard {
-        record.guarded.iter().any(is_gone)
-    } else {
-        installed.is_a_table_replaced(record)
-    };
-
-    table.is_root && !record.guarded.contains(&table.oid) && has_predecessor
+    !record.guarded.contains(&table.oid) && record.guarded.iter().any(is_gone)
 }
 
-/// `pg_dump` creates a table, its rows and its indexes in separate transactions. So a table that was created with an index or
-/// with rows is from a migration, or from a load that ran in one transaction and has ended.
+/// `pg_dump` creates a table, attaches it, and adds its rows and its indexes in separate transactions. So a table that was
+/// created with any of these is from a migration, or from a load that ran in one transaction and has ended.
 async fn first_created_bare<'a>(
     reader: Reader<'_>,
     tables: Vec<&'a GuardedTable>,
 ) -> Result<Option<&'a GuardedTable>, StoreError> {
     let sql = render(
-        "select has_table_privilege(oid, 'select') as may_read from unnest(array[$1::oid]) as own(oid) where not \
-         @has_original_index@",
+        include_str!("../queries/bare_table.sql"),
         &HAS_ORIGINAL_INDEX,
     );
 

@@ -10,6 +10,7 @@ use fencedlock_rules::{SetupFault, findings::finding::FindingReason};
 use fencedlock_store::{
     Activation, Examination, ExamineError, ExamineRequest, MovedBy, Owner, StoreError,
     proof::{Outcome, Probe, ProbeResults},
+    restore::GuardHistory,
     sql_rules::{self, PROFILE},
 };
 use tokio::time::Instant;
@@ -285,6 +286,8 @@ impl Postgres {
         .map(|finding| format!("{finding}, along with its guard"));
         let altered = (!before.altered.is_empty())
             .then(|| examples(&before.altered, before.altered.len(), 240));
+        // After a recovery, the user knows that the guard is gone.
+        let gone = gone.filter(|_| self.history != GuardHistory::Recovering);
         let changes = gone.or(altered).filter(|_| !request.repair)?;
         Some(format!(
             "{changes}: the installed guard was modified. The operator will reinstall it"

@@ -14,4 +14,5 @@ union all
 select 1, case c.relkind when 'S' then 'sequence' else 'table' end, c.oid::regclass::text, c.relowner
 from pg_class c join pg_namespace n on n.oid = c.relnamespace
 where n.nspname = $1 and c.relname::text = any($2) and c.relkind in ('r', 'S')
-order by ordinal, name
+-- A table takes its sequences with it, so those come first.
+order by ordinal, kind, name

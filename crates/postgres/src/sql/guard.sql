@@ -44,7 +44,16 @@ create sequence if not exists @schema@.@skipped_to@;  -- with keys: the epochs u
 select setval(@incarnation_oid@, @here@) where pg_sequence_last_value(@incarnation_oid@) is null;
 create table if not exists @schema@.@seen@ (role text not null, application text not null, claim text, at timestamptz not null);
 do $do$
+declare one regclass;
 begin
+  -- These two go with the fence, also when an earlier version or the restore of an earlier dump drops it. That needs the same owner.
+  for one in
+    select s.oid from pg_class s join pg_class f on f.oid = @fence_oid@ and f.relowner = s.relowner
+     where s.oid in (@incarnation_oid@, @skipped_to_oid@) and pg_has_role(s.relowner, 'USAGE')
+       and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = s.oid and deptype = 'a')
+  loop
+    execute format('alter sequence %s owned by %s.only_row', one, @fence_oid@);
+  end loop;
   -- Even an INSERT that adds nothing would lock out activations until the installation commits.
   if not exists (select from @schema@.@fence@) then
     insert into @schema@.@fence@ (boundary, lock) values (@boundary@, @lock@) on conflict (only_row) do nothing;

@@ -271,6 +271,28 @@ async fn a_manually_installed_guard_keeps_working() {
     }
 }
 
+/// `pg_restore --clean` drops only the objects that its dump has.
+#[tokio::test]
+async fn a_dump_from_before_the_upgrade_is_restored_in_place() {
+    let stored = versions().pop().unwrap();
+    let db = stored_database::load(&stored, &[]).await;
+    let dump = tempfile::NamedTempFile::new().unwrap();
+    let run = |program: &str, arguments: &[&str]| {
+        let mut command = std::process::Command::new(program);
+        command
+            .args(arguments)
+            .arg(dump.path())
+            .arg("--dbname")
+            .arg(db.url("postgres"));
+        crate::locks::output(command);
+    };
+    run("pg_dump", &["--format=custom", "--file"]);
+
+    let backend = Guard::load(&stored, "ledger-db").backend(&db, "operator");
+    assert_proven(&backend, &ExamineRequest::default()).await;
+    run("pg_restore", &["--clean", "--single-transaction"]);
+}
+
 #[tokio::test]
 async fn an_outdated_manual_guard_that_was_altered_is_reported() {
     for stored in formats(OUTDATED) {

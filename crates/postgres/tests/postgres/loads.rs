@@ -271,6 +271,28 @@ async fn tables_from_migrations_are_guarded_without_a_recovery() {
     assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
 }
 
+#[tokio::test]
+async fn a_restored_partition_is_awaited_and_a_new_one_is_not() {
+    let (lock, _) = guarded(Kind::Lease, &["*"]).await;
+    let db = &lock.world.db;
+    db.create_table("log", "(day int) partition by list (day)")
+        .await;
+    for day in [1, 2] {
+        lock.world.admin("drop table if exists log_1").await;
+        db.create_table(
+            &format!("log_{day}"),
+            &format!("partition of log for values in ({day})"),
+        )
+        .await;
+        assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
+    }
+
+    let dump = output(lock.tool("pg_dump", &["--clean", "--table=log_2"]));
+    let outcome = load_in_steps(&lock, &dump, GuardHistory::Installed).await;
+    assert_eq!(outcome, (String::new(), true));
+    assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
+}
+
 /// Each of these faults ends a proof early.
 #[tokio::test]
 async fn a_floor_takes_effect_beside_any_other_fault() {
@@ -278,6 +300,7 @@ async fn a_floor_takes_effect_beside_any_other_fault() {
         "revoke all on t, u from APP; alter role APP rename to APP_renamed",
         "revoke OWNER from OPERATOR; alter table u disable trigger user",
         "drop table u",
+        "alter table BASE_canary_thing drop column id",
         "drop table u; create table u (id int)",
     ];
     for (kind, fault) in [Kind::Tokens, Kind::Keys]
