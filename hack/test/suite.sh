@@ -10,6 +10,8 @@ cd "$(dirname "$0")/../.."
 suite=${1:?name a suite}
 cargo=${CARGO:-cargo}
 mysql_versions=(8.4 9.6)
+# Unlike the installed version, it has innodb_snapshot_isolation on by default.
+newer_mariadb=11.8
 # The cluster's tests wait as much as they compute, so more of them run at once than there are cores.
 cluster_threads=${CLUSTER_TEST_THREADS:-6}
 
@@ -41,6 +43,14 @@ build_tools() { hack/setup/build-tools.sh "$@" > /dev/null; }
 use_mysql() {
   MYSQL_SERVER=$(hack/servers/mysql/server.sh "$1")
   export MYSQL_SERVER
+}
+
+# Makes later commands start this version of MariaDB and its clients.
+use_mariadb() {
+  local programs
+  programs=$(hack/servers/mysql/mariadb.sh "$1")
+  PATH=$programs:$PATH
+  unset MYSQL_SERVER
 }
 
 case $suite in
@@ -76,6 +86,8 @@ case $suite in
       dump=$(hack/servers/mysql/server.sh "$version" mysqldump)
       MYSQL_DUMP=$dump rust_tests mysql 4 --include-ignored
     done
+    use_mariadb "$newer_mariadb"
+    rust_tests mysql 4 --include-ignored --skip mysql_only_
     ;;
 
   test-redis) rust_tests redis 2 "${main[@]}" ;;
@@ -125,6 +137,8 @@ case $suite in
       use_mysql "$version"
       CLIENTS_ALL=1 hack/clients-test.sh -k 'test_mysql or on_mysql'
     done
+    use_mariadb "$newer_mariadb"
+    CLIENTS_ALL=1 hack/clients-test.sh -k 'test_mysql or on_mysql'
     ;;
   test-clients.released)
     commit=$(last_release)

@@ -19,7 +19,7 @@ if [ -n "${MYSQL_SERVER:-}" ]; then
   initialise=("$server" "${options[@]}" --initialize-insecure)
 else
   # Debian installs it outside an ordinary user's PATH.
-  server=$(PATH=/usr/sbin:$PATH type -P mariadbd) || { echo "mariadbd is not installed: run make deps" && exit 1; }
+  server=$(PATH=$PATH:/usr/sbin type -P mariadbd) || { echo "mariadbd is not installed: run make deps" && exit 1; }
   flavor=--skip-name-resolve
   initialise=(mariadb-install-db "${options[@]}" --auth-root-authentication-method=normal --skip-test-db)
 fi
