@@ -33,6 +33,12 @@ def run_tests(file: str, installed: Path, *options: str, **variables: str) -> st
     return run("node", "--no-deprecation", "--test-reporter=spec", *options, file, cwd=installed, env=inherited | variables, timeout=TIMEOUT)
 
 
+def run_check_tests(directory: Path, url: str, stack: str, guard: str) -> None:
+    extra = ["node-extra"] if "typeorm" in stack else []
+    installed = with_prisma(directory) if "prisma" in stack else application(directory, "node-frameworks", *extra)
+    run_tests("check.test.mjs", installed, DATABASE_URL=url, STACK=stack, GUARD=guard)
+
+
 @pytest.mark.usefixtures("database")
 def test_no_callback_queue_or_stream_loses_a_claim(installed: Path, postgres: Postgres, redis_ports: list[int]) -> None:
     run_tests("traps.test.mjs", installed, DATABASE_URL=postgres.url("scenarios"), REDIS_PORT=str(redis_ports[0]))
@@ -59,9 +65,7 @@ def test_check_fences_a_transaction(request: pytest.FixtureRequest, directory: P
         url = f"mysql://shop@127.0.0.1:{request.getfixturevalue(prefix + 'mysql').port}/shop"
     else:
         url = request.getfixturevalue("postgres").url(request.getfixturevalue(f"{prefix}database").info.dbname)
-    extra = ["node-extra"] if "typeorm" in stack else []
-    installed = with_prisma(directory) if "prisma" in stack else application(directory, "node-frameworks", *extra)
-    run_tests("check.test.mjs", installed, DATABASE_URL=url, STACK=stack, GUARD=guard)
+    run_check_tests(directory, url, stack, guard)
 
 
 @pytest.mark.usefixtures("checked_database")

@@ -181,7 +181,10 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 		if err := s.exec(ctx, "set @fencedlock_fresh_claim = "+literal(claims)); err != nil {
 			return err
 		}
-		s.markedChecked = claims
+		s.markedChecked, s.isPinned = claims, true
+	}
+	if err := s.pin(ctx); err != nil {
+		return err
 	}
 	err := s.exec(ctx, enter(claims))
 	if lacksRoutine(err) && !s.database.IsGuarded() {
@@ -194,5 +197,15 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 	if err == nil {
 		s.open.entered = claims
 	}
+	return err
+}
+
+// pin precedes enter, in which a multiplexing proxy does not see the claim being set. After a SET, it lends the server connection to no other client.
+func (s *session) pin(ctx context.Context) error {
+	if s.isPinned {
+		return nil
+	}
+	err := s.exec(ctx, setClaims(""))
+	s.isKnown, s.isPinned = false, err == nil
 	return err
 }

@@ -43,6 +43,10 @@ func maySkipFence(ctx context.Context, conn *sql.Conn, args []any) (string, erro
 
 // refusesUnknownClaim finds an enforcing guard that has no triggers. The guard does not count this claim as a refusal.
 func refusesUnknownClaim(ctx context.Context, conn *sql.Conn, name any) (bool, error) {
+	// It does what session.pin does.
+	if _, err := conn.ExecContext(ctx, setClaims("")); err != nil {
+		return false, err
+	}
 	_, err := conn.ExecContext(ctx, enter(fmt.Sprint(name, "=0@0-0000000000000000-checked")))
 	if lacksRoutine(err) {
 		return false, nil

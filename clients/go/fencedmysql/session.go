@@ -25,6 +25,8 @@ type session struct {
 	isMarked bool
 	// markedChecked has the checked claims that were last marked as fresh. The mark only saves a read, so it may be gone.
 	markedChecked string
+	// isPinned is true once a SET has made a multiplexing proxy keep the server connection for this session.
+	isPinned bool
 	// isAutocommit is true if no SQL text can have begun a transaction, or switched autocommit off.
 	isAutocommit bool
 	// tablesLockedUnder has the claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.

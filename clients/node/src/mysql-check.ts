@@ -23,6 +23,7 @@ let checks = 0;
 export async function check<T>(run: Run, claims: readonly string[], work: () => T | PromiseLike<T>): Promise<T> {
   const checked = claims.filter(isChecked);
   const savepoint = `fencedlock_${checks++}`;
+  // This SET also keeps a multiplexing proxy from lending out the server connection, on which `enter` leaves the claim.
   if (checked.length > 0) await run(`set @fencedlock_savepoints = if(${READS_COMMITTED} or ${checked.map(isFresh).join(" and ")}, null, coalesce(${SAVEPOINTS}, -1))`);
   // Through a pool, the claim would be set on one connection and removed from another.
   await run(`savepoint ${savepoint}`);

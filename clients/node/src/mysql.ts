@@ -67,6 +67,8 @@ function numberOf(error: unknown): unknown {
 /** A guard without triggers refuses this claim while it enforces, and does not count that. */
 async function refusesUnissuedClaim(connection: MySqlConnection, name: string): Promise<boolean> {
   const claims = [`${name}=0@0-0000000000000000-checked`];
+  // A multiplexing proxy does not see that `enter` sets the claim. After a SET, it lends the server connection to no other client.
+  await select(connection, removeClaims(claims));
   try {
     await select(connection, enter(claims));
     return false;

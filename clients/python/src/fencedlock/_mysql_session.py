@@ -88,6 +88,8 @@ class Session:
         self._is_calling = False
         # The ID of the server's session, while nothing can have begun or ended its transaction unseen.
         self._certain_in: int | None = None
+        # The ID of the session that a proxy has pinned to its server connection.
+        self._pinned_in: int | None = None
         # True if the server has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
         self._has_guard = False
         self._unguarded_for = ""
@@ -170,6 +172,7 @@ class Session:
                 self.call("do " + ", ".join("release_lock(%s)" for _ in pairs), pairs)
 
     def may_skip_fence(self, parameters: Sequence[object]) -> bool:
+        self._pin()
         try:
             self.call(_sql.MYSQL_ENTER.format(_sql.mysql_literal(_sql.MYSQL_NOBODY.format(*parameters))))
         except self._connection.DatabaseError as error:
@@ -416,12 +419,19 @@ class Session:
         self._may_have_claim = True
         try:
             self._require_fresh_snapshot(claims)
+            self._pin()
             self._query(_sql.MYSQL_ENTER.format(_sql.mysql_literal(claims)))
         except Exception as error:
             self._abort(error)
             _sql.raise_if_refused(error)
             raise
         transaction.entered_claims = claims
+
+    def _pin(self) -> None:
+        """A multiplexing proxy does not see that `enter` sets the claim. After a SET, it lends the server connection to no other client."""
+        if self._pinned_in != self._connection.thread_id():
+            self._query(_sql.MYSQL_CLEAR_CLAIM)
+            self._pinned_in = self._connection.thread_id()
 
     def _require_fresh_snapshot(self, claims: str) -> None:
         """The guard cannot tell whether a snapshot is older than the take, without starting one."""

@@ -15,6 +15,12 @@ module Fencedlock
 
     private
 
+    # A multiplexing proxy does not see that `enter` sets the claim. After a SET, it lends the server connection to no other client.
+    def pin
+      @adapter.execute('SET @fencedlock_claim = NULL', Session::LABEL) unless @is_pinned
+      @is_pinned = true
+    end
+
     # Returns nil if another take has one of the named locks.
     def take_unless_crossed(arguments, pairs)
       call(:take_checked, arguments) if pairs.all? { |pair| select_value("SELECT get_lock(#{@adapter.quote(pair)}, 0)") == 1 }

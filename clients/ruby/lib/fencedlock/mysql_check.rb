@@ -73,9 +73,11 @@ module Fencedlock
       execute_if_idle(format(SET_IF_IDLE, claims: SqlText.mysql_literal(claims)))
     end
 
+    # `sql` is a SET, so it also does what `pin` does.
     def execute_if_idle(sql)
       @adapter.execute(sql, Session::LABEL)
       @has_begun = false
+      @is_pinned = true
       true
     rescue ActiveRecord::StatementInvalid => e
       raise unless NOT_IDLE.include?(GuardErrors.code(e))
@@ -99,6 +101,7 @@ module Fencedlock
     def enter(claims)
       reject_driver_reconnect
       @sent = @entered = nil
+      pin
       @adapter.execute("CALL fencedlock.enter(#{SqlText.mysql_literal(claims)})", Session::LABEL)
       @sent = @entered = claims
       @is_surely_open = !@has_raw_access

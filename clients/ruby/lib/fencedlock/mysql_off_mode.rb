@@ -15,6 +15,7 @@ module Fencedlock
       return false unless enter_exists?
 
       @sent = nil
+      pin
       @adapter.execute("CALL fencedlock.enter(#{SqlText.mysql_literal("#{name}=0@0-0000000000000000-checked")})", Session::LABEL)
       false
     rescue ActiveRecord::StatementInvalid => e

@@ -33,6 +33,7 @@ module Fencedlock
       super
       # The value of @fencedlock_claim on the server, or nil if it is unknown.
       @sent = ''
+      @is_pinned = false
       # The claims that were held at the last BEGIN. Active Record sends that only before a transaction's first statement.
       @claims_at_begin = ''
       # The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.
@@ -79,6 +80,7 @@ module Fencedlock
     def reset
       super
       @sent = nil unless @sent == ''
+      @is_pinned = false
     end
 
     private

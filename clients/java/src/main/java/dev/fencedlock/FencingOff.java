@@ -62,6 +62,7 @@ final class FencingOff {
 
     /** Such a guard may have no triggers. If it enforces, it refuses a claim with the epoch 0, and does not count that. */
     private static boolean checksTransactions(Connection connection, String name) throws SQLException {
+        MySql.pin(connection);
         try {
             Transactions.run(connection, () -> MySql.tryEnter(connection, Collections.singleton(name + "=0@0-0000000000000000-checked")));
             return false;

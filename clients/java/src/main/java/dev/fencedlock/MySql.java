@@ -9,6 +9,7 @@ import java.sql.SQLFeatureNotSupportedException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -58,6 +59,11 @@ final class MySql {
         return "set @fencedlock_claim = " + literal(claims);
     }
 
+    /** A multiplexing proxy does not see that {@code enter} sets the claim. After a SET, it lends the server connection to no other client. */
+    static void pin(Connection connection) throws SQLException {
+        Transactions.execute(connection, setClaim(Collections.emptySet()));
+    }
+
     static String enter(Set<String> claims) {
         return "call fencedlock.enter(" + literal(claims) + ")";
     }
@@ -100,9 +106,7 @@ final class MySql {
      * the claims as fresh, as {@link #setFreshClaim} does.
      */
     static boolean isInTransaction(Connection connection, Set<String> claims) throws SQLException {
-        DatabaseMetaData server = connection.getMetaData();
-        boolean isMariaDb = (server.getDatabaseProductName() + server.getDatabaseProductVersion()).contains("MariaDB");
-        String sql = isMariaDb
+        String sql = isMariaDb(connection)
             ? "select @@in_transaction, @fencedlock_fresh_claim := if(@@in_transaction, @fencedlock_fresh_claim, " + literal(claims) + ")"
             : "set @fencedlock_fresh_claim = " + literal(claims) + ", session_track_gtids = @@session.session_track_gtids";
         try (Statement statement = connection.createStatement()) {
@@ -114,6 +118,11 @@ final class MySql {
             }
             return true;
         }
+    }
+
+    static boolean isMariaDb(Connection connection) throws SQLException {
+        DatabaseMetaData server = connection.getMetaData();
+        return (server.getDatabaseProductName() + server.getDatabaseProductVersion()).contains("MariaDB");
     }
 
     /** False if the driver may change to another session between two statements, unless it knows of their transaction. */

@@ -31,6 +31,8 @@ final class MySqlEntry {
     private SQLException failure;
     /** The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that. */
     private Set<String> tablesLockedUnder = Collections.emptySet();
+    /** True once a SET has done what {@link MySql#pin} does. A pool may reset the session between two borrowers, which undoes that. */
+    private boolean isPinned;
 
     MySqlEntry(Connection connection, Runnable noteClaimRemoved) {
         this.connection = connection;
@@ -58,6 +60,7 @@ final class MySqlEntry {
         boolean staysEntered = false;
         try {
             if (effect == Effect.NONE && sql.size() == 1 && mayBeginWithText(statement) && MySql.tryBegin(connection, scope.claims)) {
+                isPinned = true;
                 return executeAndCommit(scope, statement, call);
             }
             boolean needsEntry = effect == Effect.NONE || effect == Effect.MAY_END;
@@ -89,7 +92,7 @@ final class MySqlEntry {
             return;
         }
         scope.markChecked();
-        if (!fresh.containsAll(scope.claims) && !MySql.isInTransaction(connection, scope.claims)) {
+        if (!fresh.containsAll(scope.claims) && !isInTransaction(scope)) {
             fresh = scope.claims;
         }
     }
@@ -108,7 +111,7 @@ final class MySqlEntry {
 
         boolean isAutoCommit = connection.getAutoCommit();
         if (isAutoCommit || !fresh.containsAll(scope.claims)) {
-            if (MySql.isInTransaction(connection, scope.claims)) {
+            if (isInTransaction(scope)) {
                 if (isAutoCommit && managed == null) {
                     throw new SQLNonTransientException("this transaction was begun with SQL text or by JTA, so the claim cannot follow it: "
                         + "use the driver's transaction API, or pass JtaTransactions.of(registry) to the FencedDataSource");
@@ -212,6 +215,10 @@ final class MySqlEntry {
     private void enter(Scope scope) throws SQLException {
         scope.markChecked();
         try {
+            if (!isPinned) {
+                MySql.pin(connection);
+                isPinned = true;
+            }
             Transactions.execute(connection, MySql.enter(scope.claims));
         } catch (SQLException error) {
             failure = error;
@@ -219,6 +226,13 @@ final class MySqlEntry {
         }
         failure = null;
         entered = scope.claims;
+    }
+
+    private boolean isInTransaction(Scope scope) throws SQLException {
+        boolean isOpen = MySql.isInTransaction(connection, scope.claims);
+        // On MySQL, the question is a SET that succeeds outside a transaction.
+        isPinned |= !isOpen && !MySql.isMariaDb(connection);
+        return isOpen;
     }
 
     private void rejectOlderSnapshot(Scope scope) throws SQLException {
