@@ -201,6 +201,18 @@ class MySql:
         finally:
             switch(False)
 
+    @contextmanager
+    def snapshot_isolation(self, is_on: bool) -> Iterator[None]:
+        """Sets MariaDB's innodb_snapshot_isolation for new connections. MySQL has none."""
+        settings = self.query("show global variables like 'innodb_snapshot_isolation'")
+        for name, _ in settings:
+            self.query(f"set global {name} = {is_on}")
+        try:
+            yield
+        finally:
+            for name, value in settings:
+                self.query(f"set global {name} = {value}")
+
     def create_procedures(self) -> None:
         """Renders the operator's templates as crates/mysql/src/guard/template.rs does."""
         values = {

@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing
 import pymysql
 import pytest
 import test_scenarios as shared
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from servers import MySql, eventually
 from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session
 from test_scenarios import Connect, hold
@@ -200,16 +200,32 @@ def assert_refused_for_its_snapshot(worker: Session, *command: str) -> None:
     assert "begin the transaction inside the hold, or use READ COMMITTED" in message
 
 
+@pytest.fixture(params=[False, True], ids=["plain snapshots", "snapshot isolation"])
+def is_isolated(request: pytest.FixtureRequest, mysql: MySql) -> Iterator[bool]:
+    """Sets innodb_snapshot_isolation for new connections, whatever the server's default. It must precede the fixture `worker`."""
+    if request.param and "MYSQL_SERVER" in os.environ:
+        pytest.skip("only MariaDB has innodb_snapshot_isolation")
+    if request.param and RELEASE:
+        pytest.skip("the last release's libraries take each conflict on a fence for lost ownership")
+    with mysql.snapshot_isolation(request.param):
+        yield request.param
+
+
+def write_from_old_snapshot(run: MySqlRun, is_isolated: bool) -> str:
+    """Snapshot isolation refuses an update of a changed row before any trigger runs, so there the write that reaches the guard is an insert."""
+    return f"insert into counters values ('{run.key[1:]}', 1)" if is_isolated else write_counter(run, 1)
+
+
 @pytest.mark.core
 @pytest.mark.triggers
-def test_a_snapshot_from_before_the_hold_loses_no_update(worker: Session, run: MySqlRun) -> None:
+def test_a_snapshot_from_before_the_hold_loses_no_update(is_isolated: bool, worker: Session, run: MySqlRun) -> None:
     begin_and_read(worker, run, "repeatable read")
     worker.ok("exec", unguarded_insert(run))
     increment_as_previous_owner(run, run.take())
     hold(worker, run)
     # The hold has neither committed the transaction nor changed its isolation level.
     assert (read_counter(worker, run), unguarded_rows(run)) == (0, 0)
-    assert_refused_for_its_snapshot(worker, "exec", write_counter(run, 1))
+    assert_refused_for_its_snapshot(worker, "exec", write_from_old_snapshot(run, is_isolated))
     assert_refused_for_its_snapshot(worker, "exec", unguarded_insert(run))
     worker.ok("end")
     assert_refused_for_its_snapshot(worker, "commit")
@@ -263,9 +279,9 @@ def test_a_take_leaves_no_snapshot_on_its_connection(connect: Connect, run: MySq
     assert [note for note, _ in run.rows()] == ["first", "second"]
 
 
-@pytest.mark.parametrize("access", ["sqlalchemy-pymysql", "jdbc-mariadb", "sql-mysql"])
+@pytest.mark.parametrize("access", ["sqlalchemy-pymysql", "jdbc-mariadb", "sql-mysql", "rails-mysql"])
 @pytest.mark.triggers
-def test_a_snapshot_from_before_a_grant_loses_no_update(worker: Session, run: MySqlRun, access: str, mysql: MySql) -> None:
+def test_a_snapshot_from_before_a_grant_loses_no_update(is_isolated: bool, worker: Session, run: MySqlRun, access: str, mysql: MySql) -> None:
     epoch = mysql.epoch(LEADER) + 2
     previous, claim = f"{LEADER}={epoch - 1}@previous", f"{LEADER}={epoch}@worker"
     mysql.activate(LEADER, epoch - 1, previous)
@@ -273,7 +289,8 @@ def test_a_snapshot_from_before_a_grant_loses_no_update(worker: Session, run: My
     increment_as_previous_owner(run, previous)
     mysql.activate(LEADER, epoch, claim)
     worker.ok("claim", claim.encode().hex())
-    assert_refused_for_its_snapshot(worker, "exec", write_counter(run, read_counter(worker, run) + 1))
+    assert read_counter(worker, run) == 0
+    assert_refused_for_its_snapshot(worker, "exec", write_from_old_snapshot(run, is_isolated))
     worker.ok("end")
     worker.ok("rollback")
     worker.ok("claim", claim.encode().hex())
@@ -282,10 +299,47 @@ def test_a_snapshot_from_before_a_grant_loses_no_update(worker: Session, run: My
     worker.ok("commit")
     assert read_counter(worker, run) == 2
 
+    # A later grant is no fault of the code.
+    worker.ok("begin")
+    read_counter(worker, run)
+    mysql.activate(LEADER, epoch + 1, f"{LEADER}={epoch + 1}@successor")
+    worker.lost("exec", write_counter(run, 3))
+
+
+@pytest.mark.parametrize("is_isolated", [True], indirect=True)
+@pytest.mark.triggers
+def test_a_conflict_on_the_applications_row_stays_the_servers_error(is_isolated: bool, worker: Session, run: MySqlRun) -> None:
+    """The application gets the same error without a guard, and may retry the transaction."""
+    begin_and_read(worker, run, "repeatable read")
+    worker.ok("exec", unguarded_insert(run))
+    increment_as_previous_owner(run, run.take())
+    hold(worker, run)
+    assert "Record has changed" in worker.expect("error", "exec", write_counter(run, read_counter(worker, run) + 1))
+    worker.ok("end")
+    worker.ok("rollback")
+
+    hold(worker, run)
+    worker.ok("begin")
+    worker.ok("exec", write_counter(run, read_counter(worker, run) + 1))
+    worker.ok("commit")
+    assert (read_counter(worker, run), unguarded_rows(run)) == (2, 0)
+
+
+@pytest.mark.parametrize("is_isolated", [True], indirect=True)
+@pytest.mark.triggers
+def test_an_old_snapshot_of_a_former_owner_is_lost_ownership(is_isolated: bool, worker: Session, run: MySqlRun) -> None:
+    begin_and_read(worker, run, "repeatable read")
+    hold(worker, run)
+    run.take()
+    worker.lost("exec", run.insert("stale"))
+    worker.ok("end")
+    worker.lost("commit")
+    assert run.rows() == []
+
 
 @pytest.mark.parametrize("access", ["pymysql", "sql-mysql"])
 @pytest.mark.triggers
-def test_a_snapshot_that_sql_text_began_is_refused(connect: Connect, run: MySqlRun) -> None:
+def test_a_snapshot_that_sql_text_began_is_refused(is_isolated: bool, connect: Connect, run: MySqlRun) -> None:
     worker = connect(single=True)
     worker.ok("exec", "set session transaction isolation level repeatable read")
     worker.ok("exec", "/* unseen */ start transaction with consistent snapshot")

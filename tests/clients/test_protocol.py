@@ -1,7 +1,7 @@
 """Runs the cases of protocol.json through each library. A test reports all of its cases that differ."""
 
 import pytest
-from libraries import Libraries, languages
+from libraries import RELEASE, Libraries, languages
 from session import EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, PROTOCOL, REPORT, Run, Session, message
 from test_scenarios import Connect, hold
 
@@ -48,6 +48,9 @@ def test_errors_are_mapped(worker: Session, run: Run, access: str) -> None:
         return outcome if case["message"] in value else value
 
     cases = PROTOCOL["errors"]["mysql" if access in MYSQL_LANGUAGES else "postgres"]
+    if RELEASE:
+        # Its libraries do not ask whether the claim is current.
+        cases = [case | {"outcome": "lost"} if "fences'" in case["message"] else case for case in cases]
     assert [case | {"outcome": outcome_of(case)} for case in cases] == cases
 
 

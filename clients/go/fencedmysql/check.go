@@ -39,6 +39,8 @@ func check(claims string, run func(string) error, work func() error) (err error)
 		err = requireSameTransaction(savepoint, run)
 	}
 	if refusal := refusalIn(err); refusal != nil {
+		// The server has already rolled back after the only error that this explains.
+		refusal = explain(refusal, claims, run, false)
 		abort(run)
 		return refusal
 	}

@@ -15,6 +15,10 @@ import (
 
 func enter(claims string) string { return "call fencedlock.enter(" + literal(claims) + ")" }
 
+// withoutConflict precedes enter where the library examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back,
+// even where nothing is enforced.
+const withoutConflict = "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ "
+
 // claimChecked makes query run in a transaction that holds the keys of its claims. In autocommit mode it opens one, which its result ends.
 func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
 	effects, err := effectsOf(query)
@@ -186,7 +190,7 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 	if err := s.pin(ctx); err != nil {
 		return err
 	}
-	err := s.exec(ctx, enter(claims))
+	err := s.exec(ctx, withoutConflict+enter(claims))
 	if lacksRoutine(err) && !s.database.IsGuarded() {
 		warnUnguarded()
 		err = s.exec(ctx, setClaims(claims))

@@ -8,7 +8,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"regexp"
 	"slices"
 
 	"github.com/go-sql-driver/mysql"
@@ -87,6 +86,7 @@ func lacksRoutine(err error) bool {
 
 // The server's error numbers.
 const (
+	errRecordChanged = 1020
 	errSchemaDenied  = 1044
 	errWrongValue    = 1231
 	errTooManyRows   = 1242
@@ -99,8 +99,6 @@ func hasNumber(err error, numbers ...uint16) bool {
 	return errors.As(err, &server) && slices.Contains(numbers, server.Number)
 }
 
-var fences = regexp.MustCompile(`'(key_)?fences'`)
-
 // withState gives an error the SQLSTATE that PostgreSQL has for it.
 func withState(err error) error {
 	var server *mysql.MySQLError
@@ -108,8 +106,7 @@ func withState(err error) error {
 		return err
 	}
 	switch {
-	// MariaDB's snapshot isolation: the fence has moved since the transaction began.
-	case server.Number == 1020 && fences.MatchString(server.Message):
+	case isFenceConflict(server):
 		return stateError{err, postgres.NotOwner}
 	// A user without privileges on a missing procedure gets 1370.
 	case server.Number == 1049 || server.Number == 1305 || server.Number == 1370:

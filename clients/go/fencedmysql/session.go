@@ -88,11 +88,13 @@ func (s *session) abortIfRefused(ctx context.Context, err error, inTransaction b
 	if refusal == nil {
 		return err
 	}
+	// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
+	_ = s.exec(context.WithoutCancel(ctx), "rollback")
+
+	refusal = explain(refusal, s.variable, func(statement string) error { return s.exec(ctx, statement) }, true)
 	if inTransaction {
 		s.open.refusal = fmt.Errorf("fencedlock: this transaction was refused, and accepts only Rollback: %w", refusal)
 	}
-	// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
-	_ = s.exec(context.WithoutCancel(ctx), "rollback")
 	return refusal
 }
 

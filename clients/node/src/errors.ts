@@ -71,8 +71,13 @@ export function findError(error: unknown, matches: (link: ServerError) => boolea
   return undefined;
 }
 
+/** True if a fence has moved since the transaction's snapshot. Either a successor has moved it, or the worker's own take or grant. */
+export function isFenceConflict(error: ServerError): boolean {
+  return error.errno === RECORD_CHANGED && /'(key_)?fences'/.test(error.message ?? "");
+}
+
 function isRefusal(error: ServerError): boolean {
-  return sqlstate(error) === NOT_OWNER || (error.errno === RECORD_CHANGED && /'(key_)?fences'/.test(error.message ?? ""));
+  return sqlstate(error) === NOT_OWNER || isFenceConflict(error);
 }
 
 /** True if `error` is a guard's refusal, or wraps one. Inside a hold, an ORM throws its own error class. */

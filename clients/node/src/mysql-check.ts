@@ -4,10 +4,12 @@
 
 import { endedEarly, notInTransaction, type Run } from "./access";
 import { isChecked } from "./claims";
-import { findError, isLostOwnership, staleSnapshot } from "./errors";
+import { findError, isFenceConflict, isLostOwnership, staleSnapshot } from "./errors";
 
 const NO_SUCH_SAVEPOINT = 1305;
 const TOO_MANY_ROWS = 1242;
+
+const KEY_CLAIM = /^([^=]+)=[0-9]{1,16}@[0-9]+-[0-9a-f]{16}(-checked)?$/;
 
 const CLAIMS = "cast(@fencedlock_claim as binary)";
 /** The claims that are older than every snapshot that this session has or will have. */
@@ -38,13 +40,31 @@ export async function check<T>(run: Run, claims: readonly string[], work: () => 
     // Triggers check each write, but the lock of `enter` ends with the transaction.
     if (checked.length > 0) await runOrThrow(run, `release savepoint ${savepoint}`, NO_SUCH_SAVEPOINT, endedEarly);
   } catch (error) {
+    // The server has already rolled back after a conflict.
+    const conflict = findError(error, isFenceConflict);
+    const isOwnTake = conflict !== undefined && (await areCurrent(run, claims));
+
     // An error does not abort a transaction here, so a read-only one replaces it until the caller ends that.
     if (!hasEntered || isLostOwnership(error)) await tryAll(run, "rollback", "start transaction read only");
     await tryAll(run, removeClaims(claims));
-    throw error;
+    throw isOwnTake ? staleSnapshot(`its snapshot is older than the claim: ${conflict.message}`, error) : error;
   }
   await run(removeClaims(claims));
   return result;
+}
+
+/** False for a Lease's claim, about which the guard answers no question. */
+async function areCurrent(run: Run, claims: readonly string[]): Promise<boolean> {
+  try {
+    for (const claim of claims) {
+      const lock = KEY_CLAIM.exec(claim)?.[1];
+      if (lock === undefined) return false;
+      await run(`call fencedlock.extend_key(${literal(lock)}, ${literal(claim)})`);
+    }
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 async function enterIfFresh(run: Run, claims: readonly string[], checked: readonly string[]): Promise<void> {

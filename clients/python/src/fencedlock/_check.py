@@ -4,9 +4,9 @@ import itertools
 from collections.abc import Callable
 from contextlib import suppress
 
-from . import _claims, _sql
+from . import _claims, _mysql_conflicts, _sql
 from ._coroutines import resolve
-from ._errors import FencingError, LostOwnership
+from ._errors import FencingError, LostOwnership, StaleSnapshot
 
 Execute = Callable[[str], object]
 
@@ -17,15 +17,12 @@ _REQUIRE_CLAIMS = """do $$ begin
     raise 'the transaction has lost its claim' using errcode = '25P01';
   end if;
 end $$"""
-# The claims that are older than every snapshot that the session has or will have.
-_FRESH = "cast(@fencedlock_fresh_claim as binary)"
-_IS_FRESH = f"locate(concat(x'0a', {{}}, x'0a'), concat(x'0a', {_FRESH}, x'0a')) > 0"
 # A savepoint raises this number only if its transaction has used a table.
 _SAVEPOINTS = """(select variable_value + 0 from /*M! information_schema.session_status */ /*!80000 performance_schema.session_status */
  where variable_name = 'Handler_savepoint')"""
 _COUNT_SAVEPOINTS = f"{_sql.MYSQL_ASK_FRESH} = if(left(({_sql.MYSQL_ISOLATION}), 4) = 'READ' or {{}}, null, coalesce({_SAVEPOINTS}, -1))"
 _MARK_FRESH_OR_FAIL = f"""set @fencedlock_fresh_claim = (
-  select if(@fencedlock_savepoints is null, {_FRESH}, substring_index(concat_ws(x'0a', {{}}, {_FRESH}), x'0a', 256))
+  select if(@fencedlock_savepoints is null, {_sql.MYSQL_FRESH}, substring_index(concat_ws(x'0a', {{}}, {_sql.MYSQL_FRESH}), x'0a', 256))
   union all select null from dual where @fencedlock_savepoints is not null and not (@fencedlock_savepoints <=> {_SAVEPOINTS}))"""
 # A nested check must not replace the savepoint of a surrounding one.
 _checks = itertools.count()
@@ -66,13 +63,18 @@ async def _check_mysql(execute: Execute, work: Callable[[], object] | None, clai
             if checked:
                 await _require_same_transaction(execute, f"release {savepoint}")
     except BaseException as error:
+        explained = None
         # These fail only with the connection, which must not hide the first error.
         with suppress(Exception):
             # An error undoes only its own statement. As on PostgreSQL, a caller who catches it can commit neither earlier writes nor later ones.
             if isinstance(error, LostOwnership) or not has_entered:
                 await resolve(execute("rollback"))
+                if error.__cause__ and _sql.is_fence_conflict(error):
+                    explained = await _mysql_conflicts.explain(error.__cause__, claims, execute, marks_fresh=False)
                 await resolve(execute("start transaction read only"))
             await resolve(execute(remove))
+        if isinstance(explained, StaleSnapshot):
+            raise explained from error.__cause__
         raise
     await resolve(execute(remove))
     return result
@@ -80,7 +82,7 @@ async def _check_mysql(execute: Execute, work: Callable[[], object] | None, clai
 
 async def _require_fresh_snapshot(execute: Execute, claims: str, savepoint: str) -> None:
     """`enter` cannot tell whether the snapshot is older than the take. `execute` returns no result, so the server must answer with an error."""
-    are_fresh = " and ".join(_IS_FRESH.format(_sql.mysql_literal(claim)) for claim in claims.split("\n"))
+    are_fresh = " and ".join(_sql.MYSQL_IS_FRESH.format(_sql.mysql_literal(claim)) for claim in claims.split("\n"))
     await resolve(execute(_COUNT_SAVEPOINTS.format(are_fresh)))
     await resolve(execute(savepoint))
     try:

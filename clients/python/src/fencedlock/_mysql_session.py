@@ -11,7 +11,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from . import _claims, _losses, _must_change, _mysql_results, _mysql_sql, _sql, _transactions, _unfenced
+from . import _claims, _losses, _must_change, _mysql_conflicts, _mysql_results, _mysql_sql, _sql, _transactions, _unfenced
+from ._coroutines import finish
 from ._errors import FencingError, LostOwnership
 from ._mysql_sql import Kind
 
@@ -420,10 +421,10 @@ class Session:
         try:
             self._require_fresh_snapshot(claims)
             self._pin()
-            self._query(_sql.MYSQL_ENTER.format(_sql.mysql_literal(claims)))
+            self._query(_sql.MYSQL_ENTER_WITHOUT_CONFLICT.format(_sql.mysql_literal(claims)))
         except Exception as error:
+            self._raise_if_refused(error, claims)
             self._abort(error)
-            _sql.raise_if_refused(error)
             raise
         transaction.entered_claims = claims
 
@@ -501,10 +502,19 @@ class Session:
         except BaseException as error:
             # A deadlock, for example, rolls the transaction back.
             self._certain_in = None
-            if isinstance(error, LostOwnership) or not isinstance(error, Exception) or _sql.sqlstate(error) != _sql.NOT_OWNER:
-                raise
-            self._abort(error)
-            raise _sql.lost_ownership(error) from error
+            if isinstance(error, Exception):
+                self._raise_if_refused(error, self._claims_of_statement())
+            raise
+
+    def _raise_if_refused(self, error: Exception, claims: str) -> None:
+        if isinstance(error, LostOwnership) or _sql.sqlstate(error) != _sql.NOT_OWNER:
+            return
+        self._abort(error)
+
+        refusal = finish(_mysql_conflicts.explain(error, claims, self._query, marks_fresh=True))
+        if self._transaction.failure:
+            self._transaction.failure = refusal
+        raise refusal from error
 
     def _abort(self, error: Exception) -> None:
         if self._is_in_transaction():

@@ -61,6 +61,11 @@ MYSQL_CALLS = {
     CLAIM_STATE: "call fencedlock.claim_state(%s, %s)",
 }
 MYSQL_ENTER = "call fencedlock.enter({})"
+# For a caller that examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced.
+MYSQL_ENTER_WITHOUT_CONFLICT = "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ " + MYSQL_ENTER
+# The claims that are older than every snapshot that the session has or will have.
+MYSQL_FRESH = "cast(@fencedlock_fresh_claim as binary)"
+MYSQL_IS_FRESH = f"locate(concat(x'0a', {{}}, x'0a'), concat(x'0a', {MYSQL_FRESH}, x'0a')) > 0"
 # The start of the statement with which `check` asks whether its claims are fresh.
 MYSQL_ASK_FRESH = "set @fencedlock_savepoints"
 MYSQL_MAY_TAKE = "select count(*) > 0 from information_schema.routines where routine_schema = 'fencedlock' and routine_name = 'take_checked'"
@@ -87,6 +92,7 @@ MYSQL_SEES_NO_ENFORCING_GUARD = """select not exists (
 # A user without privileges on a missing procedure gets 1370.
 _MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, 1242: TOO_MANY_ROWS, **dict.fromkeys((1044, 1049, 1305, 1370), NO_GUARD[0])}
 _MYSQL_FENCES = re.compile(r"'(key_)?fences'")
+_MYSQL_DRIVERS = ("pymysql", "MySQLdb", "asyncmy")
 # Only the message tells this refusal from the others with NOT_OWNER.
 _STALE_SNAPSHOT = "snapshot is older"
 
@@ -239,11 +245,10 @@ def is_write(statement: str) -> bool:
 def sqlstate(error: BaseException | None) -> str | None:
     """The SQLSTATE of an error, or of the driver's error that a framework has wrapped in it."""
     while error is not None:
-        match error.args if type(error).__module__.startswith(("pymysql", "MySQLdb", "asyncmy")) else ():
+        match error.args if type(error).__module__.startswith(_MYSQL_DRIVERS) else ():
             case (int(number), str()) if number in _MYSQL_STATES:
                 return _MYSQL_STATES[number]
-            # MariaDB's snapshot isolation: the fence has moved since the transaction began.
-            case (1020, str(message)) if _MYSQL_FENCES.search(message):
+            case _ if _is_fence_conflict(error):
                 return NOT_OWNER
         match error.args if type(error).__module__.startswith("pg8000") else ():
             case ({"C": str(state)},):
@@ -252,6 +257,15 @@ def sqlstate(error: BaseException | None) -> str | None:
             return code
         error = error.__cause__
     return None
+
+
+def _is_fence_conflict(error: BaseException) -> bool:
+    return type(error).__module__.startswith(_MYSQL_DRIVERS) and error.args[:1] == (1020,) and bool(_MYSQL_FENCES.search(str(error.args[-1])))
+
+
+def is_fence_conflict(error: BaseException | None) -> bool:
+    """Whether MariaDB's snapshot isolation reports that a fence has moved since the transaction's snapshot. A framework may have wrapped that."""
+    return error is not None and (_is_fence_conflict(error) or is_fence_conflict(error.__cause__))
 
 
 def is_outside_transaction(error: BaseException) -> bool:

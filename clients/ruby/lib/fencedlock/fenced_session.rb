@@ -126,9 +126,13 @@ module Fencedlock
     rescue StandardError => e
       raise unless GuardErrors.kind(e) == :not_owner
 
-      lost = GuardErrors.lost_ownership(e)
+      lost = explain(e)
       refuse_transaction(lost) if in_transaction?
       raise lost
+    end
+
+    def explain(refusal)
+      GuardErrors.lost_ownership(refusal)
     end
 
     def refuse_transaction(lost)

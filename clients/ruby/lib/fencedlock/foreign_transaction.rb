@@ -2,6 +2,7 @@
 
 require 'securerandom'
 require_relative 'sql_text'
+require_relative 'mysql_conflict'
 require_relative 'mysql_snapshot'
 
 module Fencedlock
@@ -65,9 +66,8 @@ module Fencedlock
 
     # The claims would outlive the transaction, so they end with the block.
     class Mysql < ForeignTransaction
-      # The claims that are older than every snapshot that the session has or will have.
-      FRESH = 'CAST(@fencedlock_fresh_claim AS BINARY)'
-      IS_FRESH = "LOCATE(CONCAT(x'0a', %s, x'0a'), CONCAT(x'0a', #{FRESH}, x'0a')) > 0".freeze
+      FRESH = MysqlConflict::FRESH
+      IS_FRESH = MysqlConflict::IS_FRESH
       # A savepoint raises this number only if its transaction has used a table.
       SAVEPOINTS = '(SELECT variable_value + 0 FROM /*M! information_schema.session_status */ /*!80000 performance_schema.session_status */ ' \
                    "WHERE variable_name = 'Handler_savepoint')"
@@ -86,7 +86,7 @@ module Fencedlock
           yield
         rescue Exception => e # rubocop:disable Lint/RescueException
           failure = e
-          raise
+          raise MysqlConflict.stale_snapshot(e, claims, marks_fresh: false, &@run) || e
         ensure
           finish(claims, failure, has_entered)
           require_same_transaction("RELEASE #{@savepoint}") if @savepoint && !failure

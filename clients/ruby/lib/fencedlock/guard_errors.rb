@@ -15,10 +15,11 @@ module Fencedlock
     class << self
       # Returns :not_owner, :fence_moved, :no_guard or nil.
       def kind(error)
-        number = mysql_number(error)
-        return :not_owner if number == MYSQL_RECORD_CHANGED && error.message.b.match?(/'(key_)?fences'/)
+        fence_conflict?(error) ? :not_owner : MYSQL[mysql_number(error)] || POSTGRES[sqlstate(error)]
+      end
 
-        MYSQL[number] || POSTGRES[sqlstate(error)]
+      def fence_conflict?(error)
+        mysql_number(error) == MYSQL_RECORD_CHANGED && error.message.b.match?(/'(key_)?fences'/)
       end
 
       # MySQL's error number, PostgreSQL's SQLSTATE, or nil.

@@ -8,6 +8,8 @@ module Fencedlock
     SET_IF_IDLE = 'SET @fencedlock_claim = %<claims>s, @fencedlock_fresh_claim = %<claims>s, ' \
                   'sql_notes = IF(@@autocommit /*M! AND NOT @@in_transaction */, @@sql_notes, 2) ' \
                   '/*!80000 , session_track_gtids = @@session.session_track_gtids */'
+    # The library examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced.
+    ENTER = '/*M!110402 SET STATEMENT innodb_snapshot_isolation = 0 FOR */ CALL fencedlock.enter(%s)'
     ENTER_EXISTS = "SELECT count(*) FROM information_schema.routines WHERE routine_schema = 'fencedlock' AND routine_name = 'enter'"
     NOT_IDLE = [1231, 1766].freeze
     UNSEEN_TRANSACTION = "this connection has autocommit off, or a transaction that Active Record did not begin: use Active Record's transaction API"
@@ -102,7 +104,7 @@ module Fencedlock
       reject_driver_reconnect
       @sent = @entered = nil
       pin
-      @adapter.execute("CALL fencedlock.enter(#{SqlText.mysql_literal(claims)})", Session::LABEL)
+      @adapter.execute(format(ENTER, SqlText.mysql_literal(claims)), Session::LABEL)
       @sent = @entered = claims
       @is_surely_open = !@has_raw_access
     end

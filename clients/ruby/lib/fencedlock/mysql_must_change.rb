@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'must_change'
+require_relative 'mysql_conflict'
 
 module Fencedlock
   # The part of MysqlSession that finds statements which no check can protect. They fail only if the guard enforces.
@@ -38,6 +39,10 @@ module Fencedlock
       return unless @snapshot.older_than?(claims) { select_value(_1) }
 
       MustChange.report(StaleSnapshot.new(OLDER_SNAPSHOT), enforced: Claims.enforced?(@scopes.all | Claims.scopes))
+    end
+
+    def explain(refusal)
+      MysqlConflict.stale_snapshot(refusal, held_claims, marks_fresh: true) { |sql| @adapter.execute(sql, Session::LABEL) } || super
     end
 
     # With fencing off, reports what a guard would reject.

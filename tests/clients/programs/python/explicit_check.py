@@ -95,6 +95,16 @@ class CheckOnMySql(Check):
             self.database.commit()
         self.assertEqual(self.rows(), [("read committed", hold.claim)])
 
+    def test_a_takeover_after_the_snapshot_is_no_stale_snapshot(self) -> None:
+        with self.hold() as hold:
+            hold.check(self.execute, lambda: None)
+            self.database.commit()
+            self.execute("select count(*) from unguarded")
+            self.take()
+            with self.assertRaises(LostOwnership) as raised:
+                hold.check(self.execute, lambda: self.execute(self.insert("stale")))
+        self.assertIs(type(raised.exception), LostOwnership)
+
     def test_it_may_follow_a_check_or_a_statement_that_the_library_has_seen(self) -> None:
         fenced = self.enterContext(closing(fencedlock.mysql.install(self.connect())))
         with self.hold() as hold:

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"io/fs"
 	"strings"
 	"testing"
@@ -94,6 +95,36 @@ func TestAnyHoldThatChecksNothingFailsOnRequest(t *testing.T) {
 	f.ok(f.hold(withoutContext))
 	f.ok(hold(f.write))
 	f.equal(hold(func(context.Context) error { return fs.ErrClosed }), fs.ErrClosed)
+}
+
+func TestMySQLCheckTellsAnOldSnapshotFromATakeover(t *testing.T) {
+	f := setUp(t, "3")
+	f.plain.SetMaxOpenConns(1)
+	read := func() *sql.Tx {
+		tx, err := f.plain.Begin()
+		f.ok(err)
+		f.ok(runOn(tx)("select count(*) from items"))
+		return tx
+	}
+	write := func(ctx context.Context, tx *sql.Tx) error {
+		defer tx.Rollback()
+		return f.fences.Check(ctx, runOn(tx), func() error { return runOn(tx)(f.insert()) })
+	}
+
+	early := read()
+	f.ok(f.hold(func(ctx context.Context) error {
+		f.is(write(ctx, early), fencedlock.ErrStaleSnapshot)
+		unused, err := f.plain.Begin()
+		f.ok(err)
+		f.ok(write(ctx, unused))
+
+		overtaken := read()
+		f.takeOver()
+		err = write(ctx, overtaken)
+		f.is(err, fencedlock.ErrLostOwnership)
+		f.equal(errors.Is(err, fencedlock.ErrStaleSnapshot), false)
+		return nil
+	}))
 }
 
 func TestPqHoldWithFencingOffRequiresNoCheck(t *testing.T) {

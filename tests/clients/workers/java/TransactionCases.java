@@ -1,6 +1,7 @@
 import dev.fencedlock.Fence;
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.SqlRunner;
+import dev.fencedlock.StaleSnapshotException;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Savepoint;
@@ -154,6 +155,25 @@ public final class TransactionCases extends Cases {
         execute(foreign, insert("next borrower"));
         foreign.commit();
         assertRows("checked " + fence.claim(), "next borrower", "next borrower");
+    }
+
+    public void checkTellsAnOldSnapshotFromATakeover() throws Exception {
+        Connection foreign = begin(unpooled());
+        SqlRunner sql = text -> execute(foreign, text);
+        execute(foreign, "select count(*) from items");
+        Fence fence = hold(key);
+        Step write = () -> fence.check(sql, () -> execute(foreign, insert("undone")));
+        // PostgreSQL's default level keeps no snapshot.
+        if (!isPostgres()) {
+            assertThrows(StaleSnapshotException.class, write);
+            foreign.rollback();
+        }
+        write.run();
+        foreign.rollback();
+
+        execute(foreign, "select count(*) from items");
+        takeOver(key);
+        assertEquals(LostOwnershipException.class, assertThrows(LostOwnershipException.class, write).getClass());
     }
 
     public void checkKeepsTheClaimOfAnEarlierCheck() throws Exception {

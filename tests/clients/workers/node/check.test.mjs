@@ -205,6 +205,16 @@ if (isMySql) {
     await assert.rejects(fences(stack.database).holdOrdered(REPORT, assert.fail, assert.fail), FencingError);
   });
 
+  test("a takeover after the snapshot is no stale snapshot", async () => {
+    const stale = async ({ check }, transaction) => {
+      await stack.run(transaction, "select count(*) from items");
+      await takeOver();
+      await check(runIn(transaction), () => insert("stale", transaction));
+    };
+    const work = (held) => checkedWrite(held, "first").then(() => stack.transaction((transaction) => stale(held, transaction)));
+    await assert.rejects(hold(work), { name: "LostOwnership" });
+  });
+
   test("a transaction that read before its hold is refused", async () => {
     const work = async (transaction) => {
       await stack.run(transaction, "select count(*) from items");

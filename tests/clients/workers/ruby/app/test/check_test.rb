@@ -84,6 +84,14 @@ class CheckTest < ActiveSupport::TestCase
       assert_equal ['second check', 'read committed'], rows.map(&:first)
     end
 
+    test 'a takeover after the snapshot is no stale snapshot' do
+      fence = hold(&:itself)
+      transaction { write(fence, 'first') }
+      @sql.call('start transaction with consistent snapshot')
+      take_over
+      assert_instance_of LOST, assert_raises(LOST) { write(fence, 'stale') }
+    end
+
     unless HAS_TRIGGERS
       test 'a block that ends the transaction is reported, also if it is left early' do
         hold do |fence|

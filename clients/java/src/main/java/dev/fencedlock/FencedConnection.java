@@ -159,15 +159,18 @@ final class FencedConnection {
             session.noteError();
         }
         SQLException classified = LostOwnershipException.classify(error);
-        if (classified != error) {
-            LostOwnershipException refusal = (LostOwnershipException) classified;
-            try {
-                session().abortAfter(refusal, () -> !isLocal && managed.setRollbackOnly(refusal));
-            } catch (SQLException broken) {
-                classified.addSuppressed(broken);
-            }
+        if (classified == error) {
+            return error;
         }
-        return classified;
+
+        LostOwnershipException lost = (LostOwnershipException) classified;
+        LostOwnershipException refusal = session == null ? lost : session.explain(lost);
+        try {
+            session().abortAfter(refusal, () -> !isLocal && managed.setRollbackOnly(refusal));
+        } catch (SQLException broken) {
+            refusal.addSuppressed(broken);
+        }
+        return refusal;
     }
 
     /** Precedes each statement. Returns the transaction manager's transaction, or null. */

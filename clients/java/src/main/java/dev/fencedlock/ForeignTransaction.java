@@ -67,7 +67,8 @@ final class ForeignTransaction {
                 runOrExplain(Postgres.requireClaim(scope.claims), Postgres.NO_TRANSACTION, ForeignTransaction::endedEarly);
             }
         } catch (Exception | Error error) {
-            LostOwnershipException refusal = LostOwnershipException.find(error);
+            LostOwnershipException found = LostOwnershipException.find(error);
+            LostOwnershipException refusal = found == null ? null : MySqlConflict.explain(found, scope.claims, sql, false);
             cleanUpAfter(refusal == null ? error : refusal, refusal != null || !hasEntered);
             if (refusal != null) {
                 throw refusal;

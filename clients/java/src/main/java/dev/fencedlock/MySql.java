@@ -64,8 +64,13 @@ final class MySql {
         Transactions.execute(connection, setClaim(Collections.emptySet()));
     }
 
-    static String enter(Set<String> claims) {
+    private static String enter(Set<String> claims) {
         return "call fencedlock.enter(" + literal(claims) + ")";
+    }
+
+    /** For a caller that examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced. */
+    static String enterWithoutConflict(Set<String> claims) {
+        return "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ " + enter(claims);
     }
 
     /** Calls {@code enter}, which sets the session's claim. Returns false if this user has no such routine. */

@@ -219,7 +219,7 @@ final class MySqlEntry {
                 MySql.pin(connection);
                 isPinned = true;
             }
-            Transactions.execute(connection, MySql.enter(scope.claims));
+            Transactions.execute(connection, MySql.enterWithoutConflict(scope.claims));
         } catch (SQLException error) {
             failure = error;
             throw error;

@@ -18,6 +18,7 @@ final class MySqlSession implements Session {
     private final Connection connection;
     private final MySqlEntry entry;
     private volatile boolean mayHaveClaim;
+    private volatile Set<String> lastClaims = Collections.emptySet();
     /** Null until a checked claim needs it. */
     private Boolean hasEnter;
     /** These two describe the open transaction. */
@@ -103,6 +104,12 @@ final class MySqlSession implements Session {
         entry.forget();
     }
 
+    /** The server has already rolled back after the only error that needs this. */
+    @Override
+    public LostOwnershipException explain(LostOwnershipException refused) {
+        return MySqlConflict.explain(refused, lastClaims, this::execute, true);
+    }
+
     /** Rolls back at once, so that nothing can commit the transaction's earlier writes. */
     @Override
     public void abortAfter(LostOwnershipException refused, BooleanSupplier setRollbackOnly) throws SQLException {
@@ -135,6 +142,7 @@ final class MySqlSession implements Session {
     /** Returns false if the claims must go to {@code enter} instead. */
     private boolean setClaimUnlessChecked(Scope scope) throws SQLException {
         throwIfAborted();
+        lastClaims = scope.claims;
         boolean isChecked = scope.hasCheckedClaim();
         if (isChecked && isGuarded()) {
             mayHaveClaim = true;

@@ -33,7 +33,7 @@ final class MySqlSnapshot {
             + "union all select null from dual where @fencedlock_savepoints is not null and not (@fencedlock_savepoints <=> " + SAVEPOINTS + "))";
     }
 
-    private static String isFresh(String claim) {
+    static String isFresh(String claim) {
         return "locate(concat(x'0a', " + MySql.literal(Collections.singleton(claim)) + ", x'0a'), concat(x'0a', " + FRESH_CLAIMS + ", x'0a')) > 0";
     }
 }

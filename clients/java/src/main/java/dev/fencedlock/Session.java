@@ -58,6 +58,11 @@ interface Session {
     /** Called after any error of the driver, also from a call that sends no statement of the application. */
     default void noteError() {}
 
+    /** Returns a more exact error for the last statement's refusal, if the server can tell. */
+    default LostOwnershipException explain(LostOwnershipException refusal) {
+        return refusal;
+    }
+
     /** Makes sure that a refused transaction cannot commit. {@code setRollbackOnly} returns true if a transaction manager will roll it back. */
     default void abortAfter(LostOwnershipException refusal, BooleanSupplier setRollbackOnly) throws SQLException {}
 
