@@ -16,6 +16,7 @@ import http.client
 import json
 import os
 import sys
+import time
 import urllib.error
 import urllib.request
 from typing import Any
@@ -32,8 +33,16 @@ def step(connection: psycopg.Connection, function: str, *arguments: object) -> A
     call = sql.SQL("select * from {}({})").format(
         sql.Identifier(f"{LEDGER}_{function}"), sql.SQL(", ").join(sql.Placeholder() * len(arguments))
     )
-    with connection.transaction():
-        return connection.execute(call, arguments).fetchone()
+    deadline = time.monotonic() + 15
+    while True:
+        try:
+            with connection.transaction():
+                return connection.execute(call, arguments).fetchone()
+        except psycopg.errors.SerializationFailure:
+            # The database has restarted, and the operator has not readmitted this owner yet.
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.5)
 
 
 class Unredirected(urllib.request.HTTPRedirectHandler):

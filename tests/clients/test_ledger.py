@@ -6,7 +6,8 @@ import shlex
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -16,13 +17,14 @@ import pytest
 import servers
 from drills import Drill, delete_key, jdbc_url, psql
 from languages.node import application
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from psycopg import sql
 from session import EVERY_GUARD, LANGUAGES, MAIN, Run, Session, message
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
 direct = pytest.mark.parametrize("route", ["direct"])
+retries = pytest.mark.skipif(RELEASE is not None, reason="the last release's libraries retry no step")
 checked = pytest.mark.parametrize("guard", ["checked"])
 
 PAYMENTS = "test/payments"
@@ -134,6 +136,50 @@ def test_an_unknown_outcome_is_not_repeated_without_a_remembered_key(worker: Ses
     assert worker.ok("unknown", "timeout") == "now unknown timeout"
     assert worker.ok(*perform(run, key, seconds)) == "unsettled 1"
     assert recorded(run, "state, sends") == [("unknown", 1)]
+
+
+@contextmanager
+def failing_steps(run: Run, sqlstate: str, times: int) -> Iterator[Callable[[], int]]:
+    """Fails the next attempts at a step, as a guard does until it has readmitted a Lease's owner. Yields a function that counts the attempts."""
+    with run.connect("postgres") as admin:
+        admin.execute(f"""
+            create sequence attempts;
+            create function fail_step() returns trigger language plpgsql security definer as $$ begin
+              if nextval('public.attempts') <= {times} then raise 'not yet' using errcode = '{sqlstate}'; end if;
+              return new;
+            end $$;
+            create trigger fail_step before insert or update on {OPERATIONS} for each row execute function fail_step()""")
+        try:
+            yield lambda: admin.execute("select last_value from attempts").fetchone()[0]
+        finally:
+            admin.execute("drop function fail_step cascade; drop sequence attempts")
+
+
+@direct
+@checked
+@retries
+@pytest.mark.core
+def test_each_step_waits_until_its_owner_is_readmitted(worker: Session, run: Run) -> None:
+    hold(worker, run, PAYMENTS)
+    with failing_steps(run, "40001", 2):
+        assert worker.ok(*perform(run, "key")) == "call 1 key"
+    with failing_steps(run, "40001", 2) as attempts:
+        assert worker.ok("confirmed", "ch_1") == "now confirmed ch_1"
+        assert attempts() == 3
+    assert recorded(run, "state, sends") == [("confirmed", 1)]
+
+
+@direct
+@checked
+@retries
+@pytest.mark.parametrize("access", FIRST_WITH_LEDGER)
+@pytest.mark.parametrize(("sqlstate", "expected"), [("23505", 1), pytest.param("40001", 31, marks=pytest.mark.slow)])
+def test_a_step_that_keeps_failing_is_an_error_but_no_loss(worker: Session, run: Run, sqlstate: str, expected: int) -> None:
+    hold(worker, run, PAYMENTS)
+    with failing_steps(run, sqlstate, 1000) as attempts:
+        assert "not yet" in worker.expect("error", *perform(run))
+        assert attempts() == expected
+    assert worker.ok(*perform(run)) == "call 1 -"
 
 
 @direct

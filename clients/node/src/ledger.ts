@@ -1,5 +1,6 @@
 // The operation ledger on PostgreSQL, which records each request to a service that cannot refuse a former owner. Start from `Ledger`.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { DatabaseAccess } from "./access";
 import { claimsOf, scopes } from "./claims";
 import { FencingError, LostOwnership, sqlstate, translate } from "./errors";
@@ -8,6 +9,10 @@ import { simulatedLoss } from "./simulation";
 
 const NO_CLAIM = "FL001";
 const NOT_NOW = "FL003";
+/** After a restart of the server, the owner of a Lease gets this until the operator has readmitted it. The step has then recorded nothing. */
+const NOT_READMITTED = "40001";
+const RETRIES = 30;
+const RETRY_MS = 500;
 const STATES: unknown[] = ["confirmed", "failed", "unknown"];
 
 /** The first argument of each function. Evaluating it gives the transaction its claims. */
@@ -56,6 +61,7 @@ export interface Ledger {
    * Runs `call` under the current claims, unless the work item is done. Each step commits at once, apart from any open transaction.
    * An attempt of unknown outcome is retried only with its idempotency key, and only while the receiver retains that.
    * If `call` throws, the outcome is recorded as unknown, and the error passes through.
+   * A step that fails with SQLSTATE 40001 is retried for 15 seconds.
    *
    * @throws LostOwnership for a former owner. If this or another error comes from the last step, `call` has run, and its outcome stays unknown.
    */
@@ -111,19 +117,33 @@ export class TableLedger implements Ledger {
   }
 
   private async step(expression: (name: string) => string, routine: string, item: string, ...values: (string | null)[]): Promise<string> {
-    if (!this.access.selectAlone) throw new FencingError("the ledger needs PostgreSQL, with node-postgres or postgres.js");
+    const selectAlone = this.access.selectAlone?.bind(this.access);
+    if (!selectAlone) throw new FencingError("the ledger needs PostgreSQL, with node-postgres or postgres.js");
     const active = scopes();
     const loss = simulatedLoss(undefined, active);
     if (loss) throw loss;
     for (const scope of active) scope.wasChecked = true;
 
+    const sql = expression(`${quote(this.schema)}.${quote(`${this.table}_${routine}`)}`);
+    const parameters = [item, claimsOf(active).join("\n"), ...values];
     try {
-      return await this.access.selectAlone(expression(`${quote(this.schema)}.${quote(`${this.table}_${routine}`)}`), [item, claimsOf(active).join("\n"), ...values]);
+      return await whenReadmitted(() => selectAlone(sql, parameters));
     } catch (error) {
       if (sqlstate(error) === NO_CLAIM) throw new LostOwnership((error as Error).message, { cause: error });
       if (!this.access.isMissingRoutine(error)) throw translate(error);
       throw new FencingError(`this database has no ledger ${this.schema}.${this.table}: apply the output of \`fencedlock ledger print\``, { cause: error });
     }
+  }
+}
+
+async function whenReadmitted<T>(step: () => Promise<T>): Promise<T> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await step();
+    } catch (error) {
+      if (sqlstate(error) !== NOT_READMITTED || retries === RETRIES) throw error;
+    }
+    await sleep(RETRY_MS);
   }
 }
 

@@ -14,6 +14,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/dynamic"
@@ -47,7 +48,11 @@ func main() {
 		err := lease.Hold(ctx, holder, func(ctx context.Context, epoch int64) error {
 			fmt.Println("working under epoch", epoch)
 			for ; ; time.Sleep(time.Second) {
-				if _, err := db.Exec(ctx, "insert into receipts (item) values ($1)", fmt.Sprint(epoch)); err != nil {
+				_, err := db.Exec(ctx, "insert into receipts (item) values ($1)", fmt.Sprint(epoch))
+				// After a restart of the database, the owner gets 40001 until the operator has readmitted it.
+				if server := new(pgconn.PgError); errors.As(err, &server) && server.Code == "40001" {
+					fmt.Println("will retry:", err)
+				} else if err != nil {
 					return err
 				}
 			}

@@ -29,7 +29,11 @@ def lead() -> None:
         print(f"working under epoch {grant.epoch}", flush=True)
         with fencedlock.claim(grant.claim), psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, cursor_factory=fencedlock.psycopg.Cursor) as database:
             while True:
-                database.execute("insert into receipts (item) values (%s)", [grant.epoch])
+                try:
+                    database.execute("insert into receipts (item) values (%s)", [grant.epoch])
+                except psycopg.errors.SerializationFailure as error:
+                    # After a restart of the database, the owner gets this until the operator has readmitted it.
+                    print(f"will retry: {error}", flush=True)
                 time.sleep(1)
                 grant.check()
     except Exception as error:

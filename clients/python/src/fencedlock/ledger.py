@@ -4,7 +4,9 @@
         result = fences.ledger("public", "payment_operations").perform(invoice, charge, key=f"charge-{invoice}")
 """
 
+import asyncio
 import json
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -19,6 +21,9 @@ __all__ = ["Attempt", "Before", "Confirmed", "Failed", "Ledger", "Now", "Outcome
 
 _NO_CLAIM = "FL001"
 _NOT_NOW = "FL003"
+# After a restart of the server, the owner of a Lease gets this until the operator has readmitted it. The step has then recorded nothing.
+_NOT_READMITTED = "40001"
+_RETRIES, _RETRY_SECONDS = 30, 0.5
 # The first argument of each function. Evaluating it gives the transaction its claims.
 _ITEM = "(select %s::text from pg_catalog.set_config('fencedlock.claim', %s, true))"
 _BEGIN = """select json_build_array(verdict, attempt, idempotency_key, answer)::text
@@ -87,8 +92,8 @@ Performed = Now | Before | Unsettled
 class Ledger:
     """The ledger in one table. `Fences.ledger` returns one."""
 
-    def __init__(self, query: Callable[[str, Sequence[object]], Any], schema: str, table: str) -> None:
-        self._query, self._schema, self._table = query, schema, table
+    def __init__(self, query: Callable[[str, Sequence[object]], Any], schema: str, table: str, sleep: Callable[[float], object] = asyncio.sleep) -> None:
+        self._query, self._schema, self._table, self._sleep = query, schema, table, sleep
 
     def perform(
         self, item: str, call: Callable[[Attempt], Outcome], *, key: str | None = None, key_ttl: timedelta | None = None, request: object = None
@@ -99,8 +104,10 @@ class Ledger:
         the boundary's ttl limits. `request` is stored as JSON, and must not contain secrets.
         If `call` raises an error, the outcome is recorded as unknown, and the error passes through.
         Raises LostOwnership for a former owner. If that or another error comes from the last step, `call` has run, and its outcome stays unknown.
+        A step that fails with SQLSTATE 40001 is retried for 15 seconds.
         """
-        return finish(self.aperform(item, call, key=key, key_ttl=key_ttl, request=request))
+        blocking = Ledger(self._query, self._schema, self._table, time.sleep)
+        return finish(blocking.aperform(item, call, key=key, key_ttl=key_ttl, request=request))
 
     async def aperform(
         self,
@@ -158,13 +165,23 @@ class Ledger:
         parameters = (item, _claims.carry(), *arguments)
         try:
             with _claims.using(()), _sql.refusals():
-                return await resolve(self._query(statement, parameters))
+                return await self._query_when_readmitted(statement, parameters)
         except Exception as error:
             if _sql.sqlstate(error) == _NO_CLAIM:
                 raise LostOwnership(str(error)) from error
             if _sql.sqlstate(error) in _sql.NO_GUARD:
                 raise FencingError(f"this database has no ledger {self._schema}.{self._table}: apply the output of `fencedlock ledger print`") from error
             raise
+
+    async def _query_when_readmitted(self, statement: str, parameters: Sequence[object]) -> object:
+        for _ in range(_RETRIES):
+            try:
+                return await resolve(self._query(statement, parameters))
+            except Exception as error:
+                if _sql.sqlstate(error) != _NOT_READMITTED:
+                    raise
+            await resolve(self._sleep(_RETRY_SECONDS))
+        return await resolve(self._query(statement, parameters))
 
 
 def _quote(name: str) -> str:

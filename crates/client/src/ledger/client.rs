@@ -10,9 +10,13 @@ use std::{str::FromStr, time::Duration};
 
 use serde_json::Value;
 use thiserror::Error;
-use tokio_postgres::{Client, Row, types::ToSql};
+use tokio_postgres::{Client, Row, error::SqlState, types::ToSql};
 
 use super::location::LedgerLocation;
+
+/// How often a step is repeated while a Lease's owner waits to be readmitted.
+const RETRIES: u32 = 30;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// An idempotency key, by which a receiver deduplicates requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,6 +160,9 @@ impl From<tokio_postgres::Error> for LedgerError {
 }
 
 /// A ledger client that acts under the claim of a lock's owner.
+///
+/// After a restart of the server, the owner of a Lease gets SQLSTATE `40001` until the operator has readmitted
+/// it. Each step retries that for 15 seconds, with Tokio's timer, and then returns [`LedgerError::Database`].
 #[derive(Clone, Debug)]
 pub struct Ledger {
     location: LedgerLocation,
@@ -349,13 +356,31 @@ impl Ledger {
         self.step(client, &sql, &parameters).await.map(|_| ())
     }
 
-    /// Runs and commits one statement under the claim.
+    /// Commits one statement, and waits for the owner's readmission if necessary.
     async fn step(
         &self,
         client: &mut Client,
         sql: &str,
         parameters: &[&(dyn ToSql + Sync)],
     ) -> Result<Row, LedgerError> {
+        for _ in 0..RETRIES {
+            match self.commit(client, sql, parameters).await {
+                Err(error) if error.code() == Some(&SqlState::T_R_SERIALIZATION_FAILURE) => {
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
+                outcome => return Ok(outcome?),
+            }
+        }
+        Ok(self.commit(client, sql, parameters).await?)
+    }
+
+    /// Runs and commits one statement under the claim.
+    async fn commit(
+        &self,
+        client: &mut Client,
+        sql: &str,
+        parameters: &[&(dyn ToSql + Sync)],
+    ) -> Result<Row, tokio_postgres::Error> {
         let transaction = client.transaction().await?;
         transaction
             .query_one(

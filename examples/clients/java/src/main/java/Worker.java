@@ -51,7 +51,15 @@ public final class Worker {
                 var insert = connection.prepareStatement("insert into receipts (item) values (?)");
                 while (true) {
                     insert.setLong(1, grant.epoch());
-                    insert.executeUpdate();
+                    try {
+                        insert.executeUpdate();
+                    } catch (SQLException error) {
+                        // After a restart of the database, the owner gets this until the operator has readmitted it.
+                        if (!"40001".equals(error.getSQLState())) {
+                            throw error;
+                        }
+                        System.out.println("will retry: " + error.getMessage());
+                    }
                     Thread.sleep(1_000);
                     grant.check();
                 }

@@ -16,6 +16,10 @@ import java.util.Objects;
 public final class Ledger {
     private static final String NO_CLAIM = "FL001";
     private static final String NOT_NOW = "FL003";
+    /** After a restart of the server, the owner of a Lease gets this until the operator has readmitted it. The step has then recorded nothing. */
+    private static final String NOT_READMITTED = "40001";
+    private static final int RETRIES = 30;
+    private static final long RETRY_MILLIS = 500;
     /** The first argument of each function. Evaluating it gives the transaction its claims. */
     private static final String ITEM = "(select ?::text from pg_catalog.set_config('fencedlock.claim', ?, true))";
     private static final String BEGIN = "select verdict, attempt, idempotency_key, answer from %s(%s, ?::text, make_interval(secs => ?::float8), ?::jsonb)";
@@ -185,6 +189,7 @@ public final class Ledger {
      * Runs {@code call} under this thread's claims, unless the work item is done. Each step commits at once, apart from any open transaction.
      * An attempt of unknown outcome is retried only with its idempotency key, and only while the receiver retains that.
      * If {@code call} throws an exception, the outcome is recorded as unknown, and the exception passes through.
+     * A step that fails with SQLSTATE 40001 is retried for 15 seconds.
      *
      * @throws LostOwnershipException for a former owner. If this or another SQLException comes from the last step, {@code call} has run, and its
      *     outcome stays unknown
@@ -246,7 +251,7 @@ public final class Ledger {
         scope.markChecked();
         String sql = String.format(template, quote(schema) + "." + quote(table + "_" + function), ITEM);
         try {
-            return guard.commitAlone(connection -> row(connection, sql, item, String.join("\n", scope.claims), arguments));
+            return commitWhenReadmitted(connection -> row(connection, sql, item, String.join("\n", scope.claims), arguments));
         } catch (SQLException error) {
             if (NO_CLAIM.equals(error.getSQLState())) {
                 throw new LostOwnershipException(error.getMessage(), error);
@@ -256,6 +261,29 @@ public final class Ledger {
                     "this database has no ledger " + schema + "." + table + ": apply the output of `fencedlock ledger print`", error);
             }
             throw LostOwnershipException.classify(error);
+        }
+    }
+
+    /** An interrupt ends the retries, and stays set. */
+    private String[] commitWhenReadmitted(TakeConnections.Use<String[]> step) throws SQLException {
+        for (int retries = 0; ; retries++) {
+            try {
+                return guard.commitAlone(step);
+            } catch (SQLException error) {
+                if (!NOT_READMITTED.equals(error.getSQLState()) || retries == RETRIES || !pause()) {
+                    throw error;
+                }
+            }
+        }
+    }
+
+    private static boolean pause() {
+        try {
+            Thread.sleep(RETRY_MILLIS);
+            return true;
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+            return false;
         }
     }
 
