@@ -132,8 +132,7 @@ def checked_mysql(directory: Path) -> Iterator[servers.MySql]:
         for lock in [REPORT, IMPATIENT]:
             server.guard(lock, boundary("MySQL", lock, transactions={}, writerUsers=["shop"]))
         server.guard(OBSERVED, boundary("MySQL", OBSERVED, "Observe", transactions={}, writerUsers=["shop"]))
-        server.script("create user admin; grant all on *.* to admin with grant option")
-        servers.install_for_tests(f"mysql://admin@127.0.0.1:{server.port}", TESTED)
+        server.install_for_tests(TESTED)
         yield server
 
 

@@ -1,11 +1,12 @@
 """Private servers on the loopback address. None outlives the test process."""
 
+import functools
 import json
 import os
-import re
 import shutil
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -135,16 +136,6 @@ ignore_startup_parameters = extra_float_digits
 class MySql:
     """MariaDB, or the MySQL that MYSQL_SERVER names. The users `shop` and `stranger` each own the schema of their name. None has a password."""
 
-    # The template and the parameters of each.
-    PROCEDURES = {
-        "ticket": ("ticket", "of_lock blob"),
-        "take_key": ("take", "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4"),
-        "take_checked": ("take", "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4"),
-        "extend_key": ("extend_key", "of_lock blob, of_claim blob"),
-        "enter": ("enter", "claims mediumblob"),
-        "claim_state": ("claim_state", "of_lock blob, of_claim blob"),
-    }
-
     def __init__(self, port: int, socket_path: Path) -> None:
         self.port, self.socket_path = port, socket_path
         self.is_checked = False
@@ -213,17 +204,23 @@ class MySql:
             for name, value in settings:
                 self.query(f"set global {name} = {value}")
 
+    def install_for_tests(self, lock: str) -> None:
+        self.script("create user admin; grant all on *.* to admin with grant option")
+        install_for_tests(f"mysql://admin@127.0.0.1:{self.port}", lock)
+
     def create_procedures(self) -> None:
-        """Renders the operator's templates as crates/mysql/src/guard/template.rs does."""
-        values = {
-            "login": "cast(substring_index(user(), '@', 1) as binary)",
-            "refuse_ticket": "signal sqlstate 'FL004' set mysql_errno = 30004, message_text = 'this ticket is outdated';",
-            "slot": "cast(substring_index(substring_index(of_claim, '@', -1), '-', 1) as unsigned)",
-        }
-        for name, (template, parameters) in self.PROCEDURES.items():
-            values["is_take_key"] = str(name == "take_key")
-            body = re.sub(r"@(\w+)@", lambda match: values[match[1]], (ROOT / f"crates/mysql/src/sql/{template}.sql").read_text())
-            self.query(f"create procedure if not exists fencedlock.{name}({parameters}) sql security definer {body}")
+        """Creates those of the operator's procedures that are missing."""
+        for definition in procedures():
+            self.query(f"create procedure if not exists fencedlock.{definition}")
+
+
+@functools.cache
+def procedures() -> list[str]:
+    """Their definitions, from the name on. `guard print` leaves them to the operator, so they come from a guard for tests on a server of its own."""
+    names = ["ticket", "take_key", "take_checked", "extend_key", "enter", "claim_state"]
+    with tempfile.TemporaryDirectory(prefix="fencedlock-procedures-") as directory, mysql(Path(directory)) as server:
+        server.install_for_tests("test/procedures")
+        return [server.query(f"show create procedure fencedlock.{name}")[0][2].partition(" PROCEDURE ")[2] for name in names]
 
 
 @contextmanager
