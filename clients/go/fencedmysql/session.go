@@ -25,6 +25,8 @@ type session struct {
 	isMarked bool
 	// markedChecked has the checked claims that were last marked as fresh. The mark only saves a read, so it may be gone.
 	markedChecked string
+	// isPinned is true once a SET has made a multiplexing proxy keep the server connection for this session.
+	isPinned bool
 	// isAutocommit is true if no SQL text can have begun a transaction, or switched autocommit off.
 	isAutocommit bool
 	// tablesLockedUnder has the claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.
@@ -86,11 +88,13 @@ func (s *session) abortIfRefused(ctx context.Context, err error, inTransaction b
 	if refusal == nil {
 		return err
 	}
+	// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
+	_ = s.exec(context.WithoutCancel(ctx), "rollback")
+
+	refusal = explain(refusal, s.variable, func(statement string) error { return s.exec(ctx, statement) }, true)
 	if inTransaction {
 		s.open.refusal = fmt.Errorf("fencedlock: this transaction was refused, and accepts only Rollback: %w", refusal)
 	}
-	// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
-	_ = s.exec(context.WithoutCancel(ctx), "rollback")
 	return refusal
 }
 
