@@ -233,9 +233,25 @@ impl MySql {
         };
 
         let session = &mut session;
-        let outcome =
-            install::install(context, session, InstallScope::Activation, Some(owner)).await?;
-        let outcome = outcome.unwrap_or_else(|| Activation::Blocked("the installation".to_owned()));
+        let has_moved = match activate::move_existing_fence(context, session, owner).await? {
+            Some(outcome @ (Activation::Blocked(_) | Activation::Superseded(_))) => {
+                return Ok(outcome);
+            }
+            outcome => outcome == Some(Activation::Activated),
+        };
+
+        let outcome = match install::install(
+            context,
+            session,
+            InstallScope::Activation,
+            Some(owner),
+        )
+        .await?
+        {
+            Some(Activation::Unchanged) if has_moved => Activation::Activated,
+            Some(outcome) => outcome,
+            None => Activation::Blocked("the installation".to_owned()),
+        };
 
         // An earlier attempt may have stopped here, so an unchanged fence takes these steps too.
         if matches!(outcome, Activation::Activated | Activation::Unchanged) {
@@ -314,8 +330,9 @@ impl MySql {
         // If this is yet another primary, the reading begins the next recovery.
         Server::read_into(&mut session, &context.server.replication).await?;
 
-        let installed = context.read(&mut session).await?;
-        if !installed.has_keys() {
+        // Only the fence is read, so that no other fault keeps a recovery from taking effect.
+        let row = GuardRow::read(&mut session, &context.template).await?;
+        if !row.is_some_and(|row| row.has_keys()) {
             // The next proof installs it, and the recovery after that skips the epochs that were lost with it.
             return Err(StoreError::refused(
                 "the guard must be installed again first",

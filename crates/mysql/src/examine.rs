@@ -32,7 +32,7 @@ use super::{
         ddl::Definer,
         definer::{DefinerPlan, Definers},
         install::{self, InstallScope},
-        installed::{self, Installed, Table},
+        installed::{self, GuardRow, Installed, Table},
         keys, observed, opening, routines, side_effects,
         template::{CHECKED_PROCEDURES, ROLE, SCHEMA, Template, Version},
     },
@@ -54,6 +54,16 @@ pub(super) async fn examine(
     let mut has_guard = false;
     let result = async {
         let mut session = context.connect().await?;
+
+        // First, so that no other fault keeps a revocation from taking effect, or from being reported.
+        let row = settle_fence(context, &mut session, request).await?;
+        if let Some(row) = row.filter(|row| !row.is_removed) {
+            report.fence = row.fence(&context.template);
+            if row.has_keys() {
+                report.keys = Some(keys::summary(&mut session, &context.template, &row).await?);
+            }
+        }
+
         let server = Server::read_into(&mut session, &context.server.replication).await?;
         let installed = context.read(&mut session).await?;
         has_guard = installed.has_guard();
@@ -95,6 +105,26 @@ pub(super) async fn examine(
     }
 }
 
+/// Voids all claims of keys if `spec.epochFloor` is higher than the value that the guard has applied. It needs nothing
+/// but the fences, and returns the guard's rows as they are afterwards.
+async fn settle_fence(
+    context: &Context,
+    session: &mut Session,
+    request: &ExamineRequest,
+) -> Result<Option<GuardRow>> {
+    let Some(row) = GuardRow::read(session, &context.template).await? else {
+        return Ok(None);
+    };
+
+    match request.moved_by.floor() {
+        Some(floor) if row.has_keys() && floor > row.applied_floor => {
+            keys::apply_floor(&context.with_keys(true), session, floor).await?;
+        }
+        _ => return Ok(Some(row)),
+    }
+    GuardRow::read(session, &context.template).await
+}
+
 /// One proof. On failure, `report` keeps the findings so far.
 struct Examiner<'a> {
     /// The boundary with the version of the guard that is tested.
@@ -113,9 +143,6 @@ impl Examiner<'_> {
     async fn run(mut self) -> Result<()> {
         let template = &self.context.template;
         self.context.require_current(&self.installed).await?;
-
-        // First, so that no other fault keeps a revocation from taking effect.
-        self.apply_floor().await?;
 
         let (privileges, definers) = self.compare_and_audit().await?;
 
@@ -388,23 +415,6 @@ impl Examiner<'_> {
         ))
     }
 
-    /// Voids all claims of keys if `spec.epochFloor` is higher than the value that the guard has applied.
-    async fn apply_floor(&mut self) -> Result<()> {
-        let applied = self
-            .installed
-            .row
-            .as_ref()
-            .filter(|row| row.has_keys())
-            .map(|row| row.applied_floor);
-        if let Some((floor, applied)) = self.request.moved_by.floor().zip(applied)
-            && floor > applied
-        {
-            keys::apply_floor(self.context, &mut self.session, floor).await?;
-            self.installed = self.context.read(&mut self.session).await?;
-        }
-        Ok(())
-    }
-
     /// Installs or upgrades the guard, and gives its objects the right definer.
     async fn install_and_repair(&mut self, definers: &Definers) -> Result<()> {
         let plan = definers.plan(self.context, &self.installed);
@@ -495,8 +505,9 @@ impl Examiner<'_> {
             result = opening::close_for_proof(context, session).await;
         }
 
+        // A guard that has only now got its keys has not applied the floor yet.
+        settle_fence(context, session, self.request).await?;
         self.installed = context.read(session).await?;
-        self.apply_floor().await?;
         result?;
 
         if self.installed.is_open && must_be_closed {

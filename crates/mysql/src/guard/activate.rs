@@ -73,6 +73,27 @@ pub(crate) async fn move_fence(
     Ok(outcome.await?)
 }
 
+/// Moves the fence if it is already that of this lock and this declaration. It reads nothing else, so that no other fault
+/// keeps a former owner admitted.
+pub(crate) async fn move_existing_fence(
+    context: &Context,
+    session: &mut Session,
+    owner: &Owner,
+) -> Result<Option<Activation>> {
+    let is_movable = |row: GuardRow| {
+        // A process with an outdated spec may have another mode or `patience`.
+        let is_outdated =
+            row.record.uid == context.uid && row.record.generation > context.generation;
+        row.is_of_lease(&context.template) && !is_outdated
+    };
+
+    let row = GuardRow::read(session, &context.template).await?;
+    if context.template.has_keys || !row.is_some_and(is_movable) {
+        return Ok(None);
+    }
+    move_fence(context, session, owner).await.map(Some)
+}
+
 /// Moves the fence to the owner's epoch, and leaves it closed.
 async fn raise(
     context: &Context,

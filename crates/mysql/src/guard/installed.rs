@@ -130,6 +130,11 @@ impl GuardRow {
         self.key_lock.is_some() && !self.is_removed
     }
 
+    /// Whether it is in use for the template's lock, and the operator moves its fence.
+    pub(crate) fn is_of_lease(&self, template: &Template) -> bool {
+        !self.is_removed && self.key_lock.is_none() && self.lock == template.lock
+    }
+
     /// Whether takes issue checked claims.
     pub(crate) fn is_checked(&self) -> bool {
         self.has_keys() && self.key_writers.starts_with(CHECKED_DIVIDER)

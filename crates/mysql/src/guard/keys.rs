@@ -18,7 +18,7 @@ use super::{
 use crate::connection::{
     error::{Error, Result},
     quote::{list, literal},
-    session::Session,
+    session::{Row, Session},
 };
 
 /// The number of fences that one statement changes.
@@ -174,17 +174,17 @@ async fn void_claims(context: &Context, session: &mut Session, epoch: u64) -> Re
         context.template.key()
     );
 
+    let mut position = String::new();
     loop {
-        // By primary key, so that no later owner's fence is locked.
-        let ids = session
-            .query(&format!(
-                "select id from {SCHEMA}.key_fences where {is_open} limit {BATCH}"
-            ))
-            .await?;
-        if ids.is_empty() {
+        let remaining = format!("{is_open} and key_hash >= x'{position}'");
+        let ids = next_batch(session, &context.template.with_defects(&remaining)).await?;
+        let Some(first) = ids.first() else {
             return Ok(());
-        }
+        };
+        // The next search includes this batch, of which another replica may have voided only a part.
+        position = first.text(1);
 
+        // By primary key, so that no later owner's fence is locked.
         let rows = format!(
             "id in ({}) and {is_open}",
             list(ids.iter().map(|row| row.number(0)))
@@ -206,6 +206,16 @@ async fn void_claims(context: &Context, session: &mut Session, epoch: u64) -> Re
         .await?;
         fence_out(context, session, &void, &is_needed).await?;
     }
+}
+
+/// The IDs and hexadecimal hashes of the first fences `k` of one guard that match a condition. They are ordered by their
+/// hashes, so that a search can continue where the last one has ended.
+async fn next_batch(session: &mut Session, condition: &str) -> Result<Vec<Row>> {
+    let sql = format!(
+        "select id, hex(key_hash) from {SCHEMA}.key_fences k force index (guard) where {condition} order by key_hash \
+         limit {BATCH}"
+    );
+    session.query(&sql).await
 }
 
 /// Repeats a statement until the former owners' transactions have ended or were terminated.
@@ -254,15 +264,13 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
     );
 
     let started = Instant::now();
+    let mut remaining = is_expired.clone();
     while started.elapsed() < BUDGET / 3 {
-        let ids = session
-            .query(&format!(
-                "select id from {SCHEMA}.key_fences k where {is_expired} limit {BATCH}"
-            ))
-            .await?;
-        if ids.is_empty() {
+        let ids = next_batch(session, &remaining).await?;
+        let Some(last) = ids.last() else {
             break;
-        }
+        };
+        remaining = format!("{is_expired} and k.key_hash > x'{}'", last.text(1));
 
         // A write under a deleted fence locks the gap that it left. The new row keeps new keys out of that gap.
         let lock = format!(
@@ -274,19 +282,20 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
 
         let deleted = async {
             let locked = session.query(&lock).await?;
-            let Some(highest) = locked.iter().map(|row| row.number(1)).max() else { return Ok(0) };
+            let Some(highest) = locked.iter().map(|row| row.number(1)).max() else { return Ok(()) };
             let ids = list(locked.iter().map(|row| row.number(0)));
             let delete = format!(
                 "use {SCHEMA}; delete k from key_fences k force index (primary) where id in ({ids}); delete from \
                  {SCHEMA}.key_extensions where id in ({ids}); update {SCHEMA}.fences set swept_epoch = \
                  greatest(swept_epoch, {highest}) where guard = {key}; commit"
             );
-            session.run(&delete).await.map(|()| locked.len())
+            session.run(&delete).await
         }
         .await;
 
         session.run("rollback").await?;
-        if deleted? < BATCH {
+        deleted?;
+        if ids.len() < BATCH {
             break;
         }
     }

@@ -30,6 +30,7 @@ mod limits;
 mod polls;
 mod privileges;
 mod proof;
+mod revocation;
 mod routines;
 mod schema_change;
 mod servers;
