@@ -13,7 +13,7 @@ use fencedlock_store::{
     Timers, Urgency,
     access::LoginCache,
     blocked,
-    replication::Reading,
+    restore::GuardHistory,
     scheduler::{Schedulers, Work},
     sql_rules::{self, MAX_ACTIVATION_WAIT},
     terminations::Terminated,
@@ -74,6 +74,7 @@ impl MySql {
             accepted_effects: spec.accept_side_effects.clone(),
             uid: metadata.uid.clone().unwrap_or_default(),
             generation: metadata.generation.unwrap_or_default(),
+            history: GuardHistory::New,
             shared: context::BoundaryState::default(),
         };
 
@@ -90,6 +91,13 @@ impl MySql {
     #[must_use]
     pub const fn with_database_epochs(mut self, has_database_epochs: Option<bool>) -> Self {
         self.has_database_epochs = has_database_epochs;
+        self
+    }
+
+    /// States whether the guard was installed before. If so, a missing part of it may belong to a dump that is loading.
+    #[must_use]
+    pub const fn with_history(mut self, history: GuardHistory) -> Self {
+        self.context.history = history;
         self
     }
 
@@ -323,12 +331,10 @@ impl MySql {
 }
 
 impl MySql {
-    /// Voids every claim of a key after a failover that may have lost takes.
+    /// Voids every claim of a key after the server has lost takes.
     async fn void_claims(&self, floor: EpochFloor) -> Result<(), StoreError> {
         let context = &self.context.with_keys(true);
         let mut session = context.connect().await?;
-        // If this is yet another primary, the reading begins the next recovery.
-        Server::read_into(&mut session, &context.server.replication).await?;
 
         // Only the fence is read, so that no other fault keeps a recovery from taking effect.
         let row = GuardRow::read(&mut session, &context.template).await?;
@@ -407,10 +413,6 @@ impl Backend for MySql {
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {
         self.context.server.tenant.timeout_error(timeout)
-    }
-
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
-        self.context.server.replication.after(since)
     }
 
     fn recover(&self, floor: EpochFloor) -> BoxFuture<'_, Result<Recovery, StoreError>> {

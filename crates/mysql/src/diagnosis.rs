@@ -1,7 +1,7 @@
 //! Lists everything that a server lacks for its guard, and changes nothing. A proof stops at the first such error.
 
 use fencedlock_core::{
-    api::{Fix, GuardMode, LimitName, Problem, Reason},
+    api::{Fix, GuardMode, Problem, Reason},
     util::text::examples,
 };
 use fencedlock_rules::{
@@ -19,7 +19,7 @@ use super::{
         bypass::CatalogueFacts,
         coverage::base_tables,
         grants::{self, Grantee},
-        server::server_bypasses,
+        server::{failover_limit, server_bypasses},
     },
     connection::{
         error::{Error, Result},
@@ -273,11 +273,7 @@ impl Diagnosis {
         );
 
         findings.add(&FindingReason::NotDurable, server.not_durable());
-        findings.extend(
-            server
-                .failover_risk()
-                .map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)),
-        );
+        findings.extend(failover_limit(template, server, installed));
 
         findings.add(
             &FindingReason::TargetShared,

@@ -9,7 +9,7 @@ use fencedlock_rules::{
     findings::finding::{Finding, FindingReason, Obstacle},
 };
 use fencedlock_store::{
-    Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
+    Activation, Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
     proof::{ProbeResults, examination::RefusalDetail},
     side_effect::SideEffect,
     sql_rules::{self, PROFILE},
@@ -17,7 +17,10 @@ use fencedlock_store::{
 use tokio::time::Instant;
 
 use super::{
-    audit::{bypass::CatalogueFacts, server::server_bypasses},
+    audit::{
+        bypass::CatalogueFacts,
+        server::{failover_limit, server_bypasses},
+    },
     connection::{
         error::{Error, Result},
         own_grants::OwnGrants,
@@ -33,7 +36,7 @@ use super::{
         definer::{DefinerPlan, Definers},
         install::{self, InstallScope},
         installed::{self, GuardRow, Installed, Table},
-        keys, observed, opening, routines, side_effects,
+        keys, observed, opening, restore, routines, side_effects,
         template::{CHECKED_PROCEDURES, ROLE, SCHEMA, Template, Version},
     },
     monitor::poll,
@@ -64,7 +67,7 @@ pub(super) async fn examine(
             }
         }
 
-        let server = Server::read_into(&mut session, &context.server.replication).await?;
+        let server = Server::read(&mut session).await?;
         let installed = context.read(&mut session).await?;
         has_guard = installed.has_guard();
 
@@ -98,6 +101,10 @@ pub(super) async fn examine(
                 ..report
             })
         }
+        // The status keeps its fence, from which a recovery takes its floor.
+        Err(Error::Other(error)) if error.fault() == Some(SetupFault::AwaitingRestore) => {
+            Err(ExamineError::VoidsProof(error))
+        }
         Err(error) => {
             let keep = sql_rules::keep_partial(request, &report, has_guard);
             report.interrupted(error.into(), keep)
@@ -105,8 +112,8 @@ pub(super) async fn examine(
     }
 }
 
-/// Voids all claims of keys if `spec.epochFloor` is higher than the value that the guard has applied. It needs nothing
-/// but the fences, and returns the guard's rows as they are afterwards.
+/// Voids all claims of keys if `spec.epochFloor` is higher than the value that the guard has applied, and readmits the
+/// owner of a Lease in a new incarnation. It needs nothing but the fences, and returns the guard's rows as they are afterwards.
 async fn settle_fence(
     context: &Context,
     session: &mut Session,
@@ -116,8 +123,15 @@ async fn settle_fence(
         return Ok(None);
     };
 
-    match request.moved_by.floor() {
-        Some(floor) if row.has_keys() && floor > row.applied_floor => {
+    match (request.moved_by.floor(), &request.owner) {
+        (None, Some(owner)) if row.awaits_activation() && row.epoch == owner.epoch.get() => {
+            if let Some(Activation::Blocked(by)) =
+                activate::move_existing_fence(context, session, owner).await?
+            {
+                return Err(StoreError::busy(format!("the fence is blocked by {by}")).into());
+            }
+        }
+        (Some(floor), _) if row.has_keys() && floor > row.applied_floor => {
             keys::apply_floor(&context.with_keys(true), session, floor).await?;
         }
         _ => return Ok(Some(row)),
@@ -141,9 +155,37 @@ struct Examiner<'a> {
 
 impl Examiner<'_> {
     async fn run(mut self) -> Result<()> {
-        let template = &self.context.template;
         self.context.require_current(&self.installed).await?;
+        restore::require_no_load(self.context, &mut self.session, &self.installed).await?;
 
+        let result = self.prove().await;
+        let answers = self.report.answers.as_ref();
+        if result.is_err() || answers.is_some_and(|answers| !answers.are_passed()) {
+            self.blame_load().await?;
+        }
+        result
+    }
+
+    /// Fails if a load has begun since the catalogue was read. That explains a failed step, or a write that passed.
+    async fn blame_load(&mut self) -> Result<()> {
+        if !self.session.is_usable() {
+            return Ok(());
+        }
+
+        let checked = async {
+            let installed = self.context.read(&mut self.session).await?;
+            restore::require_no_load(self.context, &mut self.session, &installed).await
+        };
+        match checked.await {
+            Err(Error::Other(error)) if error.fault() == Some(SetupFault::AwaitingRestore) => {
+                Err(error.into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn prove(&mut self) -> Result<()> {
+        let template = &self.context.template;
         let (privileges, definers) = self.compare_and_audit().await?;
 
         let effects =
@@ -175,6 +217,7 @@ impl Examiner<'_> {
         let is_sound = self.report.is_sound();
         if is_sound {
             self.install_and_repair(&definers).await?;
+            self.report_failover_risk();
         }
 
         self.identify();
@@ -398,10 +441,6 @@ impl Examiner<'_> {
         examination
             .findings
             .add(&FindingReason::NotDurable, self.server.not_durable());
-        let failover = self.server.failover_risk();
-        examination.findings.extend(
-            failover.map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)),
-        );
 
         let (others, shared) = self.installed.other_guards(session, template).await?;
         examination.others = others;
@@ -409,10 +448,21 @@ impl Examiner<'_> {
             .findings
             .add(&FindingReason::TargetShared, shared);
 
-        Ok((
-            privileges.digest(&own),
-            Definers::read(session, privileges, &own).await?,
-        ))
+        let digest = privileges.digest(&own);
+        let definers = Definers::read(session, privileges, &own).await?;
+        self.report_failover_risk();
+        Ok((digest, definers))
+    }
+
+    /// Reports the limit of a guard that does not bind its claims to the incarnation yet, or withdraws it after the upgrade.
+    fn report_failover_risk(&mut self) {
+        let findings = &mut self.report.findings;
+        findings.remove(&FindingReason::Limit(LimitName::FailoverMayForget));
+        findings.extend(failover_limit(
+            &self.context.template,
+            &self.server,
+            &self.installed,
+        ));
     }
 
     /// Installs or upgrades the guard, and gives its objects the right definer.
@@ -421,7 +471,7 @@ impl Examiner<'_> {
         self.choose_version(definers, plan.definer).await?;
 
         let template = &self.context.template;
-        let keeping = DefinerPlan::keeping(plan.definer);
+        let keeping = plan.without_replacements();
         let mut result = self.install(&plan).await;
 
         if let Some(outage) = definers.outage(template, &self.installed) {
@@ -442,6 +492,15 @@ impl Examiner<'_> {
         self.report
             .findings
             .add_notes(definers.note(template, &self.installed));
+
+        if result.is_ok()
+            && template.version == Version::Current
+            && !self.installed.binds_claims(template)
+        {
+            let remedy = self.obstacle_to_upgrade(definers);
+            let note = remedy.map(|remedy| earlier_release(Version::WithoutIncarnations, &remedy));
+            self.report.findings.add_notes(note);
+        }
         result
     }
 
@@ -452,16 +511,8 @@ impl Examiner<'_> {
             return Ok(());
         }
 
-        let remedy = if let Some(effect) =
-            side_effects::unaccepted_on_replicas(self.context, &self.server)
-        {
-            format!(
-                "the operator upgrades it once spec.acceptSideEffects lists {}",
-                effect.name
-            )
-        } else if self.context.template.has_keys && definers.has_grants_on_procedures() {
-            "the operator upgrades it once every user who takes keys has EXECUTE on fencedlock.*"
-                .to_owned()
+        let remedy = if let Some(remedy) = self.obstacle_to_upgrade(definers) {
+            remedy
         } else {
             match routines::provide(
                 &mut self.session,
@@ -481,10 +532,23 @@ impl Examiner<'_> {
             }
         };
 
-        self.report.findings.add_notes([format!(
-            "the guard is from an earlier release, so the worker libraries cannot take keys, and a transaction's \
-             snapshot starts at its first write and can miss later commits of other writers: {remedy}")]);
+        let note = earlier_release(self.context.template.version, &remedy);
+        self.report.findings.add_notes([note]);
         Ok(())
+    }
+
+    /// What a user must do before the operator may create the routines of the current version.
+    fn obstacle_to_upgrade(&self, definers: &Definers) -> Option<String> {
+        if let Some(effect) = side_effects::unaccepted_on_replicas(self.context, &self.server) {
+            return Some(format!(
+                "the operator upgrades it once spec.acceptSideEffects lists {}",
+                effect.name
+            ));
+        }
+
+        (self.context.template.has_keys && definers.has_grants_on_procedures()).then(|| {
+            "the operator upgrades it once every user who takes keys has EXECUTE on fencedlock.*".to_owned()
+        })
     }
 
     /// Installs the guard, closes it if it must enforce, and fails unless the catalogue then shows all of it.
@@ -560,7 +624,7 @@ impl Examiner<'_> {
         let collected = observed::collect(session, template, &self.installed).await;
         let counts = observed::count(session, template).await?;
         examination.refused = counts.map(|counts| counts.total);
-        if let Some(counts) = counts.filter(|_| template.version == Version::Current) {
+        if let Some(counts) = counts.filter(|_| template.version.has_fresh_claims()) {
             examination.refusal_detail = RefusalDetail::Unclaimed(counts.unclaimed);
         }
         collected?;
@@ -635,6 +699,17 @@ impl Examiner<'_> {
         probed?;
         shared_canary::prove(context, session, (&self.server, self.since), answers).await
     }
+}
+
+/// The note on a guard whose upgrade is postponed.
+fn earlier_release(version: Version, remedy: &str) -> String {
+    let consequence = if version.has_fresh_claims() {
+        "a restore or a failover can admit a former owner"
+    } else {
+        "the worker libraries cannot take keys, and a transaction's snapshot starts at its first write and can miss \
+         later commits of other writers"
+    };
+    format!("the guard is from an earlier release, so {consequence}: {remedy}")
 }
 
 /// The limit that applies until a writer has used a valid claim.

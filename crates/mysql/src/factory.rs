@@ -7,6 +7,7 @@ use fencedlock_rules::coverage::GuardId;
 use fencedlock_store::{
     Backend, ConnectionSource, PermissionReader, Store, StoreContext,
     manual_guard::ManualGuard,
+    restore::GuardHistory,
     worker_command::{WorkerCommand, WorkerGrant},
 };
 use futures::FutureExt;
@@ -46,6 +47,7 @@ impl Store for MySqlStore {
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         let backend = self.plain_backend(context, boundary)?;
+        let backend = backend.with_history(GuardHistory::of(boundary, lock));
         Some(Arc::new(backend.with_database_epochs(
             lock.map(|lock| lock.spec.has_database_epochs()),
         )))

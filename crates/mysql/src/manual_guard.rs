@@ -23,7 +23,7 @@ use super::{
         url,
     },
     guard::{
-        copy, for_tests, install,
+        copy, for_tests, incarnation, install,
         removal::{self, Removed},
         side_effects,
         template::{EVENTS, ROLE, SCHEMA, Template, Version, trigger_definition},
@@ -426,11 +426,23 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
     }
 
     let mut statements = Vec::new();
+    if template.triggers_read_incarnation() {
+        statements.extend([
+            for_both_flavors(|flavor| incarnation::for_flavor(&incarnation::identify(), flavor)),
+            incarnation::bind(&format!(
+                r#"g.id = {} and (locate('"hasIncarnation":true', g.record) > 0) is not true"#,
+                template.key()
+            )),
+        ]);
+    }
+
     let mut obsolete = Vec::new();
     for (template, table) in tables {
         // A replica may filter statements by the current schema.
         statements.push(format!("use {SCHEMA}"));
-        let check = format!("create {}", template.check().definition());
+        let function = template.check();
+        let body = for_both_flavors(|flavor| function.for_flavor(flavor).body);
+        let check = format!("create {}", function.with_body(body).definition());
         statements.extend((!statements.contains(&check)).then_some(check));
 
         statements.extend(template.create_log(&table));
@@ -473,6 +485,17 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
     )
 }
 
+/// The SQL that has its own text on each flavor of server.
+fn for_both_flavors(text: impl Fn(Flavor) -> String) -> String {
+    let [mysql, mariadb] = [Flavor::MySql, Flavor::MariaDb].map(text);
+    // Each server runs one of the comments. MySQL would store the other one if that came first.
+    if mysql == mariadb {
+        mysql
+    } else {
+        format!("/*!80029 {mysql} */ /*M! {mariadb} */")
+    }
+}
+
 /// Appends the statements that create a table's triggers, and drop those of other modes and versions. Returns the names
 /// of the new triggers as SQL literals, without their numeric suffix.
 fn replace_triggers(
@@ -487,14 +510,7 @@ fn replace_triggers(
         GuardMode::Enforce
     };
 
-    let [mysql, mariadb] =
-        [Flavor::MySql, Flavor::MariaDb].map(|flavor| template.trigger_body(table, flavor));
-    // Each server runs one of the comments. MySQL would store the other one if that came first.
-    let body = if mysql == mariadb {
-        mysql
-    } else {
-        format!("/*!80029 {mysql} */ /*M! {mariadb} */")
-    };
+    let body = for_both_flavors(|flavor| template.trigger_body(table, flavor));
 
     let mut current = Vec::new();
     for event in EVENTS {
@@ -503,11 +519,24 @@ fn replace_triggers(
         let definition = trigger_definition(&name(template), event, &table.name, None, &body);
         statements.push(definition.replacen("trigger", "create trigger if not exists", 1));
 
-        let earlier = [Version::WithoutSnapshotCheck, Version::WithoutFreshClaims]
-            .into_iter()
-            .flat_map(|version| [other.in_version(version), template.in_version(version)]);
-        let replaced = earlier.chain([other.clone()]);
-        statements.extend(replaced.map(|old| format!("drop trigger if exists {}", name(&old))));
+        let earlier = [
+            Version::WithoutSnapshotCheck,
+            Version::WithoutFreshClaims,
+            Version::WithoutIncarnations,
+        ]
+        .into_iter()
+        .flat_map(|version| [other.in_version(version), template.in_version(version)]);
+        let mut replaced: BTreeSet<_> = earlier
+            .chain([other.clone()])
+            .map(|old| name(&old))
+            .collect();
+        // The triggers of mode Observe can be the same in two versions.
+        replaced.remove(&name(template));
+        statements.extend(
+            replaced
+                .iter()
+                .map(|old| format!("drop trigger if exists {old}")),
+        );
     }
 
     current

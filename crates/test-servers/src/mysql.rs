@@ -25,9 +25,20 @@ use tempfile::TempDir;
 use crate::{FindingsExt, backend::BackendExt};
 
 pub const OK: u16 = 0;
+/// The error of a Lease's claims until the fence is activated in the present incarnation.
+pub const DEFERRED: u16 = 1205;
 pub const DEFINER_MISSING: u16 = 1449;
 pub const NO_CLAIM: u16 = 30001;
 pub const NOT_OWNER: u16 = 30002;
+pub const STALE_TICKET: u16 = 30004;
+/// The options of the manual's dump.
+pub const COMPLETE: [&str; 5] = [
+    "--single-transaction",
+    "--routines",
+    "--databases",
+    "app",
+    "fencedlock",
+];
 pub const POLL_PERIOD: Duration = Duration::from_millis(500);
 pub const INSERT: &str = "insert into app.t (v) values ('x')";
 pub const ISOLATION_LEVELS: [&str; 4] = [
@@ -62,6 +73,10 @@ pub fn output(command: &mut Command, input: impl AsRef<[u8]>) -> String {
         String::from_utf8_lossy(&output.stderr)
     );
     String::from_utf8(output.stdout).unwrap()
+}
+
+fn copy_dir(from: &Path, to: &Path) {
+    output(Command::new("cp").arg("-a").args([from, to]), "");
 }
 
 /// A server with a binary log and the users `admin`, `fencedlock`, `worker` and `web`, whose passwords are
@@ -146,15 +161,62 @@ impl Server {
 
     /// Kills the server, and starts it with additional options.
     pub fn restart(&mut self, options: &[&str]) {
+        self.restart_after(options, |_| {});
+    }
+
+    /// Restarts the server, and returns a copy of its data directory from when it was down.
+    pub fn cold_copy(&mut self) -> TempDir {
+        let copy = TempDir::with_prefix("fencedlock-mysql-").unwrap();
+        self.restart_after(&[], |data| copy_dir(data, &copy.path().join("data")));
+        copy
+    }
+
+    /// Restarts the server with the data of a [`Self::cold_copy`].
+    pub fn restart_from(&mut self, copy: &TempDir) {
+        self.restart_after(&[], |data| {
+            fs::remove_dir_all(data).unwrap();
+            copy_dir(&copy.path().join("data"), data);
+        });
+    }
+
+    /// Waits until the clock shows another second, which is the resolution of start and creation times.
+    pub fn await_next_second(&self) {
+        let second = Timestamp::now().as_second();
+        eventually_blocking("the next second", || Timestamp::now().as_second() > second);
+    }
+
+    /// Dumps with `mariadb-dump`, or with the `mysqldump` that `MYSQL_DUMP` names.
+    pub fn dump(&self, arguments: &[&str]) -> Vec<u8> {
+        let mysqldump = std::env::var_os("MYSQL_DUMP");
+        let mut command = Command::new(mysqldump.clone().unwrap_or_else(|| "mariadb-dump".into()));
+        command
+            .args(["--no-defaults", "--user=root", "--socket"])
+            .arg(self.dir.path().join("socket"));
+        command.args(mysqldump.map(|_| "--set-gtid-purged=OFF"));
+
+        let output = command.args(arguments).output().unwrap();
+        assert!(
+            output.status.success(),
+            "{command:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        output.stdout
+    }
+
+    fn restart_after(&mut self, options: &[&str], change_data: impl FnOnce(&Path)) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
+        change_data(&self.dir.path().join("data"));
+
+        self.await_next_second();
         self.options
             .extend(options.iter().map(|&option| option.to_owned()));
         self.child = Self::spawn(self.dir.path(), self.port, &self.options);
         self.wait_until_ready();
     }
 
-    fn client(&self) -> Command {
+    /// The command-line client, logged in as root.
+    pub fn client(&self) -> Command {
         let mut command = Command::new("mariadb");
         command.args([
             "--no-defaults",

@@ -1,7 +1,6 @@
 //! Connects to the primary, runs SQL, and reads the server's settings and privileges. Start with `session`.
 
 pub(crate) mod error;
-mod gtid;
 pub(crate) mod own_grants;
 pub(crate) mod privileges;
 pub(crate) mod quote;

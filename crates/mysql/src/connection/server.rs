@@ -1,32 +1,20 @@
 //! Reads the server's identity and settings, and evaluates them: support, durability and failover.
 
-use std::{collections::BTreeMap, time::Instant};
-
-use fencedlock_core::util::text::{and_more, shorten};
-use fencedlock_store::{
-    Replication,
-    log_position::LogPosition,
-    replication::{ConnectedStandby, ReplicationLog},
-};
+use std::collections::BTreeMap;
 
 use super::{
     error::{Error, Result},
-    gtid,
-    replicas::{self, Replicas},
-    session::{Flavor, Session},
+    replicas,
+    session::Session,
 };
 
 const QUERY: &str = "show global variables where variable_name in ('server_uuid', 'server_uid', 'hostname', \
-    'server_id', 'log_bin', 'gtid_mode', 'binlog_format', 'sync_binlog', 'innodb_flush_log_at_trx_commit', 'wsrep_on', 'aurora_version', \
+    'log_bin', 'binlog_format', 'sync_binlog', 'innodb_flush_log_at_trx_commit', 'wsrep_on', 'aurora_version', \
     'group_replication_group_name', 'group_replication_single_primary_mode', 'performance_schema') or \
     variable_name like 'rpl_semi_sync_%'; show global status where variable_name like 'Rpl_semi_sync_%' or variable_name = \
     'Com_xa_prepare'; select 'readers', count(*) from information_schema.processlist where command like \
     'Binlog Dump%'; select 'appliers', count(*) from information_schema.processlist where user = 'system user' \
     and (command like 'Slave%' or command in ('Connect', 'Query'))";
-
-/// `SHOW VARIABLES` would cut these values at 1,024 characters.
-const MYSQL_GTIDS: &str = "select 'gtid_executed', @@global.gtid_executed";
-const MARIADB_GTIDS: &str = "select 'gtid_binlog_state', @@global.gtid_binlog_state; select 'gtid_slave_pos', @@global.gtid_slave_pos";
 
 /// A semi-synchronous timeout that counts as infinite, in milliseconds: 49 days, the most that every server
 /// accepts.
@@ -37,34 +25,21 @@ pub(crate) struct Server {
     values: BTreeMap<String, String>,
     /// Whether the semi-synchronous settings say master and slave instead of source and replica.
     has_old_names: bool,
-    replicas: Replicas,
+    /// How many are connected.
+    replicas: u64,
 }
 
 impl Server {
     /// Fails if the guard cannot work on this server.
     pub(crate) async fn read(session: &mut Session) -> Result<Self> {
-        let gtids = match session.flavor {
-            Flavor::MySql => MYSQL_GTIDS,
-            Flavor::MariaDb => MARIADB_GTIDS,
-        };
-
-        let rows = session.query(&format!("{QUERY}; {gtids}")).await?;
+        let rows = session.query(QUERY).await?;
         let mut server = Self::new(rows.iter().map(|row| (row.text(0), row.text(1))).collect());
-        if server.count("readers") > 0 {
-            server.replicas = Replicas::read(session, server.has_performance_schema()).await?;
-        }
+        let (readers, has_schema) = (server.count("readers"), server.has_performance_schema());
+        server.replicas = replicas::count(session, readers, has_schema).await?;
 
         server.unsupported().map_or(Ok(server), |cause| {
             Err(Error::Unsupported(cause.to_owned()))
         })
-    }
-
-    /// Like [`Self::read`], and adds the server's replication to `log`.
-    pub(crate) async fn read_into(session: &mut Session, log: &ReplicationLog) -> Result<Self> {
-        let began = Instant::now();
-        let server = Self::read(session).await?;
-        log.record(began, server.replication(), server.position());
-        Ok(server)
     }
 
     fn new(values: BTreeMap<String, String>) -> Self {
@@ -83,7 +58,7 @@ impl Server {
         Self {
             values,
             has_old_names,
-            replicas: Replicas::default(),
+            replicas: 0,
         }
     }
 
@@ -130,8 +105,8 @@ impl Server {
         self.is_on("log_bin") && self.get("binlog_format") != "ROW"
     }
 
-    pub(crate) fn has_replicas(&self) -> bool {
-        !self.replicas.names.is_empty()
+    pub(crate) const fn has_replicas(&self) -> bool {
+        self.replicas > 0
     }
 
     pub(crate) fn has_performance_schema(&self) -> bool {
@@ -172,50 +147,17 @@ impl Server {
 
     /// The number of replicas that a commit currently waits for. Another semi-synchronous client may acknowledge it in
     /// the place of one.
-    fn awaited_replicas(&self) -> usize {
+    fn awaited_replicas(&self) -> u64 {
         if !self.is_on("rpl_semi_sync_source_status") {
             return 0;
         }
 
-        let count = |name| usize::try_from(self.count(name)).unwrap_or(usize::MAX);
-        let others =
-            count("rpl_semi_sync_source_clients").saturating_sub(self.replicas.names.len());
-        count("rpl_semi_sync_source_wait_for_replica_count")
+        let others = self
+            .count("rpl_semi_sync_source_clients")
+            .saturating_sub(self.replicas);
+        self.count("rpl_semi_sync_source_wait_for_replica_count")
             .max(1)
             .saturating_sub(others)
-    }
-
-    pub(crate) fn replication(&self) -> Replication {
-        // MariaDB's `server_uid` depends on the network interface, so it changes when a pod restarts.
-        let id = Some(self.get("server_uuid"))
-            .filter(|id| !id.is_empty())
-            .unwrap_or_else(|| self.get("server_id"));
-        // MariaDB may also get another `server_id` at a restart. A server that never replicated was no standby.
-        let was_replica =
-            !self.get("server_uuid").is_empty() || !self.get("gtid_replica_pos").is_empty();
-
-        let is_at_risk = self.failover_risk().is_some();
-        let names = self.replicas.names.iter().cloned();
-        Replication {
-            server: replicas::name(id),
-            is_renamed_by_restart: false,
-            own_name: was_replica.then(|| replicas::name(id)),
-            standbys: names
-                .map(|name| ConnectedStandby { name, is_at_risk })
-                .collect(),
-            is_at_risk,
-        }
-    }
-
-    /// `None` unless each commit gets a GTID.
-    fn position(&self) -> Option<LogPosition> {
-        if !self.is_on("log_bin") {
-            return None;
-        }
-        if self.is_on("gtid_mode") {
-            return gtid::of_mysql(self.get("gtid_executed"));
-        }
-        gtid::of_mariadb(self.get("gtid_binlog_state"), self.get("gtid_replica_pos"))
     }
 
     /// The cause, if a promoted replica may lack the fence.
@@ -223,24 +165,13 @@ impl Server {
         let is_waiting = self.is_on("rpl_semi_sync_source_status");
         let gives_up = self.count("rpl_semi_sync_source_timeout") < INFINITE_TIMEOUT
             || !self.is_on("rpl_semi_sync_source_wait_no_replica");
-        let Replicas { names, lacks } = &self.replicas;
 
         let cause = if self.is_aurora() || self.is_in_group() {
             "the operator cannot verify what this cluster keeps in a failover".to_owned()
         } else if self.is_on("rpl_semi_sync_source_enabled") && !is_waiting {
             "semi-synchronous replication has fallen back to asynchronous".to_owned()
-        } else if let Some(first) = names
-            .first()
-            .filter(|_| names.len() > self.awaited_replicas())
-        {
-            let hint =
-                lacks.map(|lacks| format!("; to rule out backups and change capture, {lacks}"));
-            format!(
-                "a commit does not wait for every replica ({:?}{}{})",
-                shorten(first, 48),
-                and_more(names.len() - 1),
-                hint.unwrap_or_default()
-            )
+        } else if self.replicas > self.awaited_replicas() {
+            "a commit does not wait for every replica".to_owned()
         } else if is_waiting && gives_up {
             "semi-synchronous replication can fall back to asynchronous".to_owned()
         } else {
@@ -283,9 +214,7 @@ mod tests {
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .collect(),
         );
-        server.replicas.names = (0..server.count("replicas"))
-            .map(|id| id.to_string())
-            .collect();
+        server.replicas = server.count("replicas");
         server
     }
 

@@ -148,7 +148,7 @@ impl Session {
             ))
             .await?;
 
-        if !matches!(row.text(2).as_str(), "0" | "OFF") {
+        if !is_off(&row.text(2)) {
             return Err(Error::setup(
                 SetupFault::ConnectionInvalid,
                 "the server is read-only: point the connection at the primary",
@@ -158,6 +158,16 @@ impl Session {
         session.id = row.number(0);
         session.login = row.text(1);
         Ok(session)
+    }
+
+    pub(crate) const fn options(&self) -> &MySqlConnectOptions {
+        &self.options
+    }
+
+    /// Whether the connection still leads to a server that accepts writes. It never answers from memory.
+    pub(crate) async fn is_at_primary(&mut self) -> bool {
+        let rows = self.fetch("select @@global.read_only").await;
+        rows.is_ok_and(|rows| rows.iter().all(|row| is_off(&row.text(0))))
     }
 
     /// Opens another session with the same options.
@@ -309,6 +319,10 @@ impl Drop for Session {
             runtime.spawn(tokio::time::timeout(CONNECT_TIMEOUT, connection.close()));
         }
     }
+}
+
+fn is_off(setting: &str) -> bool {
+    matches!(setting, "0" | "OFF")
 }
 
 /// Identifies the server by its version, or explains why the guard cannot work on it.

@@ -6,7 +6,6 @@ use fencedlock_store::{
     Connector, POLL_PERIOD,
     proof::ProbeResults,
     recent::RecentReads,
-    replication::ReplicationLog,
     scheduler::{Driver, Schedulers, Tenant, Work},
     terminations::TerminationLog,
     weak_map::WeakMap,
@@ -28,7 +27,6 @@ pub struct SharedServer {
     pub(crate) tenant: Tenant,
     /// By guard ID, while the boundary is polled.
     pub(crate) trackers: WeakMap<String, Tracker>,
-    pub replication: ReplicationLog,
     pub(crate) terminations: TerminationLog,
     /// By the kind of guard. Only results in which every probe passed.
     pub(crate) canaries: RecentReads<String, ProbeResults>,
@@ -39,7 +37,6 @@ impl SharedServer {
         Arc::new(Self {
             tenant: Tenant::new(access.clone(), namespace, DRIVER, schedulers),
             trackers: WeakMap::default(),
-            replication: ReplicationLog::default(),
             terminations: TerminationLog::default(),
             canaries: RecentReads::new(POLL_PERIOD),
         })

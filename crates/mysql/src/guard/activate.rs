@@ -3,14 +3,15 @@
 use std::time::Instant;
 
 use fencedlock_core::api::GuardMode;
-use fencedlock_store::{Activation, Owner, blocked, step};
+use fencedlock_store::{Activation, Owner, blocked, restore::GuardHistory, step};
 
 use super::{
     blockers,
     context::Context,
+    incarnation,
     installed::{CLOSED, GuardRow},
     observed,
-    template::{SCHEMA, Template},
+    template::{LOCK_WAIT, SCHEMA, Template},
 };
 use crate::connection::{
     error::{Error, Result},
@@ -51,11 +52,22 @@ fn is_below(template: &Template, epoch: u64) -> String {
 ///
 /// A prepared XA transaction may have lost its lock on the fence, and can commit after the fence has moved. The
 /// new claim is therefore stored only afterwards: a snapshot that shows it also shows the former owner's writes.
+///
+/// In a new incarnation, the fence may have gone back. So the API server must confirm the owner, and the incarnation is
+/// stored last, when the fence no longer names an earlier holder.
 pub(crate) async fn move_fence(
     context: &Context,
     session: &mut Session,
     owner: &Owner,
 ) -> Result<Activation> {
+    let row = GuardRow::read(session, &context.template).await?;
+    let is_first = row.as_ref().is_some_and(GuardRow::awaits_activation);
+    let is_reinstalled =
+        context.history != GuardHistory::New && row.is_some_and(|row| row.epoch == 0);
+    if is_first || is_reinstalled {
+        context.confirm_owner(owner).await?;
+    }
+
     let outcome = blocked::track(
         &context.shared.blocked,
         context.template.id.clone(),
@@ -65,9 +77,15 @@ pub(crate) async fn move_fence(
             if !matches!(raised, Activation::Activated | Activation::Unchanged) {
                 return Ok(raised);
             }
-            Ok(open(context, session, owner, since)
-                .await?
-                .map_or(raised, Activation::Blocked))
+            if let Some(blocker) = open(context, session, owner, since).await? {
+                return Ok(Activation::Blocked(blocker));
+            }
+            if !is_first {
+                return Ok(raised);
+            }
+
+            let blocker = incarnation::admit(context, session, owner, since).await?;
+            Ok(blocker.map_or(Activation::Activated, Activation::Blocked))
         },
     );
     Ok(outcome.await?)
@@ -87,11 +105,18 @@ pub(crate) async fn move_existing_fence(
         row.is_of_lease(&context.template) && !is_outdated
     };
 
-    let row = GuardRow::read(session, &context.template).await?;
-    if context.template.has_keys || !row.is_some_and(is_movable) {
-        return Ok(None);
+    // The lock keeps a removal, or a change to keys, from coming between the read and the move.
+    let lock = context.template.install_lock();
+    session.lock(&lock, LOCK_WAIT).await?;
+    let result = async {
+        let row = GuardRow::read(session, &context.template).await?;
+        if !row.is_some_and(is_movable) {
+            return Ok(None);
+        }
+        move_fence(context, session, owner).await.map(Some)
     }
-    move_fence(context, session, owner).await.map(Some)
+    .await;
+    session.unlock(&lock).await.and(result)
 }
 
 /// Moves the fence to the owner's epoch, and leaves it closed.
@@ -183,7 +208,7 @@ async fn outcome(session: &mut Session, template: &Template, owner: &Owner) -> R
         .await?
         .ok_or_else(|| Error::refused("the fence is missing"))?;
     Ok(step(
-        row.fence(template).as_ref(),
+        row.stored_fence(template).as_ref(),
         owner.epoch,
         owner.holder.as_ref(),
     )

@@ -18,11 +18,21 @@ use crate::connection::{
 };
 
 /// The statement that makes `enter` check a lock's claims in the template's mode.
-pub(crate) fn set_mode(template: &Template) -> String {
+fn set_mode(template: &Template) -> String {
     let (lock, is_enforced) = (literal(&template.lock), template.mode == GuardMode::Enforce);
     format!(
         "replace into {SCHEMA}.check_modes values ({lock}, {}, {is_enforced})",
         template.key()
+    )
+}
+
+/// Like [`set_mode`], for a canary. It writes nothing into a table that a dump is about to fill.
+pub(crate) fn set_canary_mode(canary: &Template) -> String {
+    format!(
+        "replace into {SCHEMA}.check_modes select {}, {}, true from {SCHEMA}.check_modes where guard = {}",
+        literal(&canary.lock),
+        canary.key(),
+        canary.owner_key()
     )
 }
 
@@ -105,8 +115,7 @@ pub(crate) async fn require_no_standby_transaction(
     session: &mut Session,
     template: &Template,
 ) -> Result<()> {
-    let lock =
-        format!("insert into {SCHEMA}.check_marks values (1) on duplicate key update id = 1");
+    let lock = format!("update {SCHEMA}.check_marks set id = 1 where id = 1");
     if blockers::attempt(session, &template.with_defects(&lock)).await? {
         return Ok(());
     }

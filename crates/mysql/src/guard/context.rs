@@ -4,7 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::MySqlBoundary;
 use fencedlock_store::{
-    Connector, StoreError, access::PerConnector, blocked::BlockedActivations, sql_rules,
+    Connector, Owner, StoreError, access::PerConnector, blocked::BlockedActivations,
+    restore::GuardHistory, sql_rules,
 };
 
 use super::{installed::Installed, template::Template};
@@ -32,6 +33,7 @@ pub(crate) struct Context {
     pub template: Template,
     pub uid: String,
     pub generation: i64,
+    pub history: GuardHistory,
     pub shared: BoundaryState,
     pub server: Arc<SharedServer>,
 }
@@ -76,6 +78,12 @@ impl Context {
                 name(&self.template.lock),
             )
             .await?)
+    }
+
+    /// Fails unless the API server shows that no later owner exists.
+    pub(crate) async fn confirm_owner(&self, owner: &Owner) -> Result<()> {
+        let lock = name(&self.template.lock);
+        Ok(self.access.confirm_owner(lock, owner).await?)
     }
 
     /// Fails if this process has an outdated spec or lock, which must not replace the installed guard.

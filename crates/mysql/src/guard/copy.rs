@@ -10,7 +10,7 @@ use fencedlock_core::api::GuardMode;
 use super::{
     checked,
     ddl::{self, Definer},
-    install,
+    incarnation, install,
     installed::{CHECKED_DIVIDER, Installed, Record, Trigger, server_process, unless_missing},
     opening, routines,
     template::{ENTER, LOCK_WAIT, Routine, SCHEMA, Template, guard_of},
@@ -271,6 +271,10 @@ async fn open_guard(
     }
 
     session.run(&template.create_tables()).await?;
+    incarnation::identify_in(session).await?;
+    // The procedures are replaced for all guards of the server.
+    let guards = format!("g.id = {} or g.key_lock is not null", template.key());
+    session.run(&incarnation::bind(&guards)).await?;
     opening::mark_open(session, template).await?;
     install::save(session, template, record, &opened).await?;
 

@@ -41,6 +41,8 @@ pub(crate) struct DefinerPlan {
     /// The names of the triggers to replace.
     triggers: BTreeSet<String>,
     replaces_procedures: bool,
+    /// See [`Definers::has_grants_on_procedures`].
+    pub(crate) has_grants_on_procedures: bool,
 }
 
 impl DefinerPlan {
@@ -50,7 +52,15 @@ impl DefinerPlan {
             definer,
             triggers: BTreeSet::new(),
             replaces_procedures: false,
+            has_grants_on_procedures: false,
         }
+    }
+
+    /// The same plan, without any change of a definer.
+    pub(crate) const fn without_replacements(&self) -> Self {
+        let mut plan = Self::keeping(self.definer);
+        plan.has_grants_on_procedures = self.has_grants_on_procedures;
+        plan
     }
 
     /// Forgets the text of the objects to replace, so that an installation treats them as outdated.
@@ -157,6 +167,7 @@ impl Definers {
     pub(crate) fn plan(&self, context: &Context, installed: &Installed) -> DefinerPlan {
         let (template, login) = (&context.template, user_of(&self.login));
         let mut plan = DefinerPlan::keeping(self.preferred(installed));
+        plan.has_grants_on_procedures = self.has_grants_on_procedures();
 
         // The script of `guard print` creates triggers as an administrator, who outlasts the operator's user.
         let is_administrator = |user: &str| {
@@ -201,7 +212,7 @@ impl Definers {
                 self.obstacle(&routine.definer, None).is_some()
                     || plan.definer == Definer::Role
                         && user_of(&routine.definer) != ROLE
-                        && !self.has_grants_on_procedures()
+                        && !plan.has_grants_on_procedures
             });
 
         plan

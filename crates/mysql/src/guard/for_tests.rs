@@ -1,7 +1,9 @@
 //! Installs a guard with checked transactions on a test server, without an operator (`fencedlock guard install-for-tests`).
 
 use fencedlock_core::api::{GuardMode, MySqlBoundary};
-use fencedlock_store::{Connector, manual_guard::TestGuardRequest, scheduler::Schedulers};
+use fencedlock_store::{
+    Connector, manual_guard::TestGuardRequest, restore::GuardHistory, scheduler::Schedulers,
+};
 use serde_json::json;
 
 use super::{
@@ -59,6 +61,7 @@ fn context(request: &TestGuardRequest<'_>, writer: &str) -> Result<Context> {
         template,
         uid: String::new(),
         generation: 0,
+        history: GuardHistory::New,
         shared: BoundaryState::default(),
     })
 }

@@ -14,8 +14,9 @@ use super::{
     context::Context,
     ddl::{self, Definer},
     definer::{DefinerPlan, Definers},
-    installed::{GuardRow, Installed, Record, Table, Trigger, is_open, server_process},
-    keys, opening, routines, side_effects,
+    incarnation,
+    installed::{Binding, GuardRow, Installed, Record, Table, Trigger, is_open, server_process},
+    keys, opening, restore, routines, side_effects,
     template::{LOCK_WAIT, PROCEDURES, SCHEMA, Template, Version, trigger_definition},
     visibility,
 };
@@ -23,7 +24,7 @@ use crate::connection::{
     error::{DUPLICATE_ENTRY, Error, Result, TRIGGER_EXISTS},
     quote::{QualifiedName, literal},
     server::Server,
-    session::{Flavor, Session},
+    session::Session,
 };
 
 /// The named lock that keeps a purge from dropping the common tables while a guard is added to them.
@@ -48,6 +49,21 @@ pub(crate) fn create_rows(template: &Template) -> String {
         "insert ignore into {SCHEMA}.fences (guard) values ({key});\n\
          insert ignore into {SCHEMA}.opening_hints (guard) values ({key});\n\
          insert ignore into {SCHEMA}.guards (id, boundary, lock_name, nonce) values ({key}, {boundary}, {lock}, uuid())"
+    )
+}
+
+/// The statements that create the rows of a canary if they are missing. Each does so only in a table that has the row of
+/// the canary's guard: otherwise a dump, which may have the canary's row too, is about to fill it.
+pub(crate) fn create_canary_rows(canary: &Template) -> String {
+    let (key, owner, lock) = (canary.key(), canary.owner_key(), literal(&canary.lock));
+    format!(
+        "insert ignore into {SCHEMA}.fences (guard) select {key} from {SCHEMA}.fences where guard = {owner};\n\
+         insert ignore into {SCHEMA}.opening_hints (guard) select {key} from {SCHEMA}.opening_hints where guard = {owner};\n\
+         insert ignore into {SCHEMA}.guards (id, boundary, lock_name, nonce) select {key}, '', {lock}, uuid() from \
+         {SCHEMA}.guards where id = {owner};\n\
+         insert ignore into {SCHEMA}.{table} (guard, process, server_id, seal) select {key}, 0, 0, 0 from \
+         {SCHEMA}.{table} where guard = {owner}",
+        table = incarnation::TABLE
     )
 }
 
@@ -81,6 +97,7 @@ async fn install_locked(
     let template = &context.template;
 
     require_installable(context, session, &installed, scope).await?;
+    restore::require_no_load(context, session, &installed).await?;
 
     let adds_triggers = installed
         .tables
@@ -89,10 +106,12 @@ async fn install_locked(
     let definer = choose_definer(session, template, &mut installed, scope, adds_triggers).await?;
 
     let row = prepare_rows(context, session, &installed).await?;
-    let mut record = begin_record(context, session, &installed, &row).await?;
+    let keeps_procedures = keeps_earlier_procedures(context, session, &installed, scope).await?;
+    let is_bound = bind_claims(template, session, &installed, &row, keeps_procedures).await?;
+    let mut record = begin_record(context, session, &installed, &row, is_bound).await?;
 
     if template.has_keys {
-        create_procedures(context, session, &installed, definer).await?;
+        create_procedures(context, session, &installed, definer, keeps_procedures).await?;
         enable_keys(context, session, &installed, &row).await?;
     }
 
@@ -121,10 +140,10 @@ async fn install_locked(
     update_transaction_checks(context, session, &installed, &row, scope).await?;
 
     if is_everything && template.mode == GuardMode::Enforce {
-        guard_canaries(session, template, &installed, definer).await?;
+        guard_canaries(session, template, &installed, definer, &mut record).await?;
     }
     if is_everything && !installed.lacks_named_table() {
-        routines::drop_unused(session, template, &installed).await?;
+        routines::drop_unused(session, template, &installed, &record).await?;
     }
 
     // Last, so that the triggers of an earlier declaration refuse no write that this one admits.
@@ -237,12 +256,45 @@ async fn choose_definer(
     })
 }
 
+/// Binds the present claims to this incarnation, before any routine reads it. Returns whether the guard has that row.
+///
+/// A guard with keys gets none while no take would update it. Once the procedures do, every such guard needs one.
+async fn bind_claims(
+    template: &Template,
+    session: &mut Session,
+    installed: &Installed,
+    row: &GuardRow,
+    keeps_procedures: bool,
+) -> Result<bool> {
+    let is_due = if template.has_keys {
+        !keeps_procedures
+    } else {
+        template.version == Version::Current
+    };
+    let has_row = row.binding != Binding::Missing;
+    let replaces_procedures = template.has_keys && installed.has_earlier_procedures();
+    if !is_due || has_row && !replaces_procedures {
+        return Ok(has_row);
+    }
+
+    if installed.has_lost_incarnation() {
+        session.run(&incarnation::void(template)).await?;
+    }
+    let guards = format!(
+        "g.id = {} or {replaces_procedures} and g.key_lock is not null",
+        template.key()
+    );
+    session.run(&incarnation::bind(&guards)).await?;
+    Ok(true)
+}
+
 /// Records who installs the guard and where, before any trigger changes.
 async fn begin_record(
     context: &Context,
     session: &mut Session,
     installed: &Installed,
     row: &GuardRow,
+    is_bound: bool,
 ) -> Result<Record> {
     let template = &context.template;
     let mut record = Record {
@@ -254,6 +306,9 @@ async fn begin_record(
         admits_unclaimed: row.record.admits_unclaimed && template.admits_unclaimed(),
         server: server_process(session).await?,
         is_opened_copy: false,
+        // With keys, it also stands for the procedures, which are created next.
+        has_incarnation: is_bound
+            && (!template.has_keys || installed.procedures.len() == PROCEDURES.len()),
         ..row.record.clone()
     };
     record.schemas.extend(
@@ -344,49 +399,60 @@ pub(crate) async fn save(
         .await
 }
 
-/// Creates the procedures that workers call, and replaces those that are outdated or were changed.
+/// Creates the procedures that workers call, and replaces those that are outdated or were changed. They have all or
+/// none of the current texts, because only the current take stores what the others compare.
 async fn create_procedures(
     context: &Context,
     session: &mut Session,
     installed: &Installed,
     definer: Definer,
+    keeps_earlier: bool,
 ) -> Result<()> {
     let template = &context.template;
-    // Only the current `take_key` tells a worker to upgrade its library, but only MariaDB replaces it atomically.
-    let wants_current = template.is_checked() && session.flavor == Flavor::MariaDb;
-    for procedure in template.procedures() {
+    for current in template.procedures() {
+        let earlier = keeps_earlier.then(|| template.without_incarnations(&current));
+        let wanted = earlier.as_ref().unwrap_or(&current);
+
         match installed
             .procedures
-            .get(&procedure.name)
+            .get(&wanted.name)
             .map(|routine| &routine.body)
         {
             Some(Some(body))
-                if template.is_equivalent(&procedure, body)
-                    || !wants_current && template.accepts(&procedure, body) => {}
-            Some(None) => return Err(routines::unreadable(&procedure)),
-            Some(Some(_)) => routines::replace(session, &procedure, definer).await?,
-            None if template.can_do_without(&procedure.name)
-                && upgrade_waits(context, session, installed).await? => {}
-            None => routines::create(session, &procedure, definer).await?,
+                if *body == wanted.body || keeps_earlier && template.accepts(&current, body) => {}
+            Some(None) => return Err(routines::unreadable(wanted)),
+            Some(Some(_)) => routines::replace(session, wanted, definer).await?,
+            None if keeps_earlier && template.can_do_without(&wanted.name) => {}
+            None => routines::create(session, wanted, definer).await?,
         }
     }
 
     Ok(())
 }
 
-/// Whether the creation of optional procedures is postponed: the guard is of an earlier version, or creating them
-/// could stop a replica.
-async fn upgrade_waits(
+/// Whether the upgrade of the workers' procedures is postponed: the triggers are of an earlier version, or they do not
+/// need it, and it could stop a replica or drop a user's privilege.
+async fn keeps_earlier_procedures(
     context: &Context,
     session: &mut Session,
     installed: &Installed,
+    scope: InstallScope<'_>,
 ) -> Result<bool> {
     let template = &context.template;
-    if !installed.has_keys() {
+    if !template.has_keys
+        || !installed.has_earlier_procedures()
+        || template.triggers_read_incarnation()
+    {
         return Ok(false);
     }
+
+    let InstallScope::Everything(plan) = scope else {
+        return Ok(true);
+    };
+    let server = Server::read(session).await?;
     Ok(template.version != Version::Current
-        || side_effects::unaccepted_on_replicas(context, &Server::read(session).await?).is_some())
+        || plan.has_grants_on_procedures
+        || side_effects::unaccepted_on_replicas(context, &server).is_some())
 }
 
 /// Gives each table its triggers, and releases the tables that are no longer declared. A busy table does not
@@ -418,7 +484,10 @@ async fn guard_tables(
     let mut busy = None;
     let mut is_upgraded = true;
     let mut has_check = false;
-    for Table { name, .. } in installed.tables.iter().filter(is_due) {
+    for Table {
+        name, created_at, ..
+    } in installed.tables.iter().filter(is_due)
+    {
         // A takeover does not wait for the upgrade, which may need an administrator.
         if scope == InstallScope::Activation && installed.needs_upgrade(template, name) {
             is_upgraded = false;
@@ -446,7 +515,7 @@ async fn guard_tables(
             guard_table(session, template, installed, name, definer).await
         };
         match guarded.await {
-            Ok(()) => drop(record.tables.insert(name.clone())),
+            Ok(()) => record.add_table(template, name, *created_at),
             Err(error) if error.is_busy() => drop(busy.get_or_insert(name)),
             Err(Error::Unsupported(_)) if installed.lacks_snapshot_check(template, name) => {
                 return Err(upgrade_needs_administrator(name));
@@ -519,6 +588,7 @@ async fn release_tables(
         for trigger in installed.own_triggers(&template.canary()) {
             ddl::drop_trigger(session, trigger).await?;
         }
+        record.created_at.clear();
     }
 
     let is_declared = |table: &QualifiedName| declared.includes(&table.schema, &table.name);
@@ -529,15 +599,18 @@ async fn release_tables(
         ddl::drop_trigger(session, trigger).await?;
     }
 
-    // A table of a wildcard is forgotten once it is gone, so that a later one of that name is new.
+    // A table of a wildcard is forgotten once it is gone, so that no grant waits for a later one of that name.
     let is_expected = |name: &QualifiedName| {
         installed.tables.iter().any(|table| table.name == *name)
             || installed.missing.contains(name)
             || !installed.triggers_on(name).is_empty()
     };
-    record
-        .tables
-        .retain(|name| is_declared(name) && is_expected(name));
+    for name in record.tables.clone() {
+        if !is_declared(&name) || !is_expected(&name) {
+            record.remove_table(template, &name, is_declared(&name));
+        }
+    }
+    record.expire_dropped_tables();
 
     record.schemas = declared
         .names()
@@ -552,12 +625,24 @@ async fn guard_canaries(
     template: &Template,
     installed: &Installed,
     definer: Definer,
+    record: &mut Record,
 ) -> Result<()> {
+    let before = record.clone();
     for (canary, table) in template.canaries(&session.login) {
+        let created_at = restore::creation_time(session, &table).await?;
         routines::provide(session, installed, &canary.check(), definer).await?;
         guard_table(session, &canary, installed, &table, definer).await?;
+
+        // The triggers were listed earlier, so this may be the time of a table that has replaced theirs.
+        let has_triggers = Trigger::read_on(session, &table)
+            .await?
+            .iter()
+            .any(|t| t.belongs_to(&canary));
+        if has_triggers {
+            record.created_at.insert(table.to_string(), created_at);
+        }
     }
-    Ok(())
+    save(session, template, &before, record).await
 }
 
 /// Gives a table its log and its triggers. The function that they call must exist.

@@ -7,12 +7,13 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
     util::digest::hash,
 };
-use fencedlock_store::{Fence, proof::OtherGuard};
+use fencedlock_store::{Fence, PolledFence, proof::OtherGuard};
 use serde::{Deserialize, Serialize};
 
+use super::incarnation::{self, SKIPPED_EPOCHS};
 use super::template::{
     CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, SPARE_EPOCHS, Template,
-    UNCLAIMED_SUFFIX, entry, guard_of, used_by,
+    UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
 };
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
@@ -44,6 +45,12 @@ pub(crate) struct Record {
     pub(crate) schemas: BTreeSet<String>,
     /// The tables that had all their triggers.
     pub tables: BTreeSet<QualifiedName>,
+    /// The creation time of each table when it last had its triggers, canaries included. Another time shows another table.
+    pub(crate) created_at: BTreeMap<String, u64>,
+    /// When each guarded table of a wildcard was found to be gone, in Unix time, by the name of its log.
+    pub(crate) dropped_at: BTreeMap<String, i64>,
+    /// Whether the guard has had a row in `active_incarnations`, and so all common tables and procedures.
+    pub(crate) has_incarnation: bool,
     /// The digest of the template that all of `tables` had; empty during a change.
     pub(crate) digest: String,
     /// The server process on which an operator last installed it: see [`server_process`].
@@ -84,7 +91,17 @@ pub(crate) async fn logs(session: &mut Session, template: &Template) -> Result<B
         .collect())
 }
 
-/// A guard's rows in `guards` and `fences`.
+/// The incarnation to which a guard's claims are bound.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Binding {
+    /// The guard is of an earlier version, or has lost its row.
+    Missing,
+    Current,
+    /// No take or activation has happened in the current one. Contains the first epoch of the stored one.
+    Earlier(u64),
+}
+
+/// A guard's rows in `guards`, `fences` and `active_incarnations`.
 #[derive(Clone, Debug)]
 pub(crate) struct GuardRow {
     pub lock: String,
@@ -98,32 +115,68 @@ pub(crate) struct GuardRow {
     pub epoch: u64,
     claim: Option<String>,
     pub applied_floor: u64,
+    pub(crate) binding: Binding,
 }
 
 impl GuardRow {
-    /// `None` if either row is missing.
+    /// `None` if the row in `guards` or in `fences` is missing.
     pub(crate) async fn read(session: &mut Session, template: &Template) -> Result<Option<Self>> {
-        let sql = format!(
-            "select g.lock_name, g.nonce, g.record, g.key_lock, g.key_writers, g.take_timeout, g.is_removed, \
-             f.epoch, f.claim, f.applied_floor from {SCHEMA}.guards g join {SCHEMA}.fences f on f.guard = g.id \
-             where g.id = {}",
-            template.key()
+        let condition = format!("g.id = {}", template.key());
+        let mut rows = Self::read_where(session, &condition).await?;
+        Ok(rows.remove(&template.id))
+    }
+
+    /// Reads the guards `g` that match a condition, by ID. One statement does it, because the first take of an
+    /// incarnation changes two of the tables.
+    pub(crate) async fn read_where(
+        session: &mut Session,
+        condition: &str,
+    ) -> Result<BTreeMap<String, Self>> {
+        let select = |binding: &str, join: &str| {
+            format!(
+                "select g.lock_name, g.nonce, g.record, g.key_lock, g.key_writers, g.take_timeout, g.is_removed, \
+                 f.epoch, f.claim, f.applied_floor, g.id, {binding} from {SCHEMA}.guards g join {SCHEMA}.fences f on \
+                 f.guard = g.id {join} where {condition}"
+            )
+        };
+        let with_binding = select(
+            &format!("i.first_epoch, {}", incarnation::is_live("f.epoch")),
+            &format!(
+                "left join {SCHEMA}.{} i on i.guard = g.id",
+                incarnation::TABLE
+            ),
         );
 
-        Ok(unless_missing(session.query(&sql).await)?
-            .first()
-            .map(|row| Self {
-                lock: row.text(0),
-                nonce: row.text(1),
-                record: serde_json::from_str(&row.text(2)).unwrap_or_default(),
-                key_lock: row.optional(3),
-                key_writers: row.text(4),
-                take_timeout: row.number(5),
-                is_removed: row.flag(6),
-                epoch: row.number(7),
-                claim: row.optional(8),
-                applied_floor: row.number(9),
-            }))
+        incarnation::identify_in(session).await?;
+        let rows = match session.query(&with_binding).await {
+            Err(error) if error.number() == Some(UNKNOWN_TABLE) => {
+                session.query(&select("null, null", "")).await
+            }
+            result => result,
+        };
+
+        let parse = |row: &Row| (row.text(10), Self::parse(row));
+        Ok(unless_missing(rows)?.iter().map(parse).collect())
+    }
+
+    fn parse(row: &Row) -> Self {
+        Self {
+            lock: row.text(0),
+            nonce: row.text(1),
+            record: serde_json::from_str(&row.text(2)).unwrap_or_default(),
+            key_lock: row.optional(3),
+            key_writers: row.text(4),
+            take_timeout: row.number(5),
+            is_removed: row.flag(6),
+            epoch: row.number(7),
+            claim: row.optional(8),
+            applied_floor: row.number(9),
+            binding: match row.optional(11) {
+                None => Binding::Missing,
+                Some(_) if row.flag(12) => Binding::Current,
+                Some(_) => Binding::Earlier(row.number(11)),
+            },
+        }
     }
 
     pub(crate) const fn has_keys(&self) -> bool {
@@ -147,7 +200,38 @@ impl GuardRow {
             .is_some_and(|claim| claim.starts_with(CLOSED))
     }
 
+    /// Whether the operator moves the fence, and has not done so in this incarnation.
+    pub(crate) const fn awaits_activation(&self) -> bool {
+        matches!(self.binding, Binding::Earlier(_)) && self.key_lock.is_none()
+    }
+
+    /// The fence's epoch. With keys, that is the number above which the next take's epoch will be.
+    fn effective_epoch(&self) -> u64 {
+        match self.binding {
+            Binding::Earlier(first) if self.has_keys() => self.epoch.max(first) + SKIPPED_EPOCHS,
+            _ => self.epoch,
+        }
+    }
+
+    /// `None` if the guard was removed.
+    pub(crate) fn polled(&self) -> Option<PolledFence> {
+        (!self.is_removed).then(|| PolledFence {
+            epoch: self.effective_epoch(),
+            awaits_activation: self.awaits_activation(),
+        })
+    }
+
+    /// The fence as it acts in this incarnation.
     pub(crate) fn fence(&self, template: &Template) -> Option<Fence> {
+        let holder = self.stored_fence(template).and_then(|fence| fence.holder);
+        Some(Fence {
+            epoch: Epoch::new(self.effective_epoch()).ok()?,
+            holder: holder.filter(|_| !self.awaits_activation()),
+        })
+    }
+
+    /// The fence as the last activation has left it, in whichever incarnation.
+    pub(crate) fn stored_fence(&self, template: &Template) -> Option<Fence> {
         let prefix = template.claim(self.epoch, "");
         let claim = self
             .claim
@@ -214,6 +298,15 @@ impl Trigger {
         })
     }
 
+    pub(crate) async fn read_on(session: &mut Session, table: &QualifiedName) -> Result<Vec<Self>> {
+        let condition = format!(
+            "event_object_schema = {} and event_object_table = {}",
+            literal(&table.schema),
+            literal(&table.name)
+        );
+        Self::read(session, &condition).await?.complete()
+    }
+
     pub(crate) fn belongs_to(&self, template: &Template) -> bool {
         guard_of(&self.name) == Some(&template.id)
     }
@@ -267,6 +360,8 @@ pub(crate) struct Table {
     engine: Option<String>,
     is_view: bool,
     pub(crate) is_by_wildcard: bool,
+    /// In Unix time, or 0 if the server does not tell.
+    pub(crate) created_at: u64,
 }
 
 impl Table {
@@ -309,6 +404,8 @@ pub(crate) struct Installed {
     pub(crate) triggers: BTreeMap<QualifiedName, Vec<Trigger>>,
     /// The names of the guard's own tables that are missing or not InnoDB.
     pub(crate) unusable_own_tables: Vec<String>,
+    /// Those of them that are missing.
+    pub(crate) missing_own_tables: Vec<String>,
     /// The procedures that workers call, by name.
     pub(crate) procedures: BTreeMap<String, InstalledRoutine>,
     /// The routines that the guard's triggers call, by kind and name.
@@ -384,8 +481,8 @@ impl Installed {
     ) -> Result<()> {
         let declared = spec.declared();
         let sql = format!(
-            "select table_schema, table_name, engine, table_type = 'VIEW' from information_schema.tables where \
-                 table_schema = {} and table_type <> 'SEQUENCE'",
+            "select table_schema, table_name, engine, table_type = 'VIEW', unix_timestamp(create_time) from \
+             information_schema.tables where table_schema = {} and table_type <> 'SEQUENCE'",
             literal(schema)
         );
 
@@ -406,6 +503,7 @@ impl Installed {
                     engine,
                     is_view,
                     is_by_wildcard,
+                    created_at: row.number(4),
                 });
             }
         }
@@ -445,20 +543,27 @@ impl Installed {
         let own = template.own_tables().into_iter().map(|table| table.name);
         let mut names: Vec<_> = own.chain(COMMON_TABLES.map(str::to_owned)).collect();
         let sql = format!(
-            "select table_name from information_schema.tables where table_schema = '{SCHEMA}' and table_name in \
-             ({}) and engine = 'InnoDB'",
+            "select table_name, engine = 'InnoDB' from information_schema.tables where table_schema = '{SCHEMA}' and \
+             table_name in ({})",
             list(names.iter().map(|name| literal(name)))
         );
-        let usable = self.accept(session.list(&sql).await?);
-        names.retain(|name| usable.iter().all(|row| row.text(0) != *name));
-        self.unusable_own_tables = names;
+        let found = self.accept(session.list(&sql).await?);
+        let is_usable = |name: &String| {
+            let row = found.iter().find(|row| row.text(0) == *name);
+            row.map(|row| row.flag(1))
+        };
+        names.retain(|name| is_usable(name) != Some(true));
+        self.unusable_own_tables.clone_from(&names);
+        names.retain(|name| is_usable(name).is_none());
+        self.missing_own_tables = names;
 
         self.logs = logs(session, template).await?;
         self.is_open = self.has_guard() && is_open(session, template).await?;
 
         // All rows, so that one query serves a round of polls.
         let modes = format!(
-            "select guard, key_lock, is_enforced from {SCHEMA}.check_modes where is_enforced is not null"
+            "select guard, key_lock, is_enforced from {SCHEMA}.check_modes where is_enforced is not null and exists \
+             (select 1 from {SCHEMA}.check_marks where id = 1)"
         );
         let modes = unless_missing(session.query(&modes).await)?;
         let own_mode = modes.iter().find(|row| row.text(0) == template.id);
@@ -494,7 +599,9 @@ impl Installed {
             let kind = row.text(0).to_lowercase();
             let name = row.text(1).to_lowercase();
             let routine = InstalledRoutine {
-                body: row.optional(2),
+                body: row
+                    .optional(2)
+                    .map(|body| incarnation::as_template(&body, self.flavor)),
                 definer: row.text(3),
                 modified_at: row.text(4),
             };
@@ -524,7 +631,7 @@ impl Installed {
         self.has_log_tables(template, table) && self.has(&template.procedure(table))
     }
 
-    fn has_log_tables(&self, template: &Template, table: &QualifiedName) -> bool {
+    pub(super) fn has_log_tables(&self, template: &Template, table: &QualifiedName) -> bool {
         template
             .logs(table)
             .all(|log| self.logs.contains(&log.name))
@@ -566,6 +673,14 @@ impl Installed {
 
     pub(crate) fn has_guard(&self) -> bool {
         self.row.as_ref().is_some_and(|row| !row.is_removed)
+    }
+
+    /// Whether the guard refuses the claims of an earlier incarnation.
+    pub(crate) fn binds_claims(&self, template: &Template) -> bool {
+        let binding = self.row.as_ref().map(|row| row.binding);
+        binding.is_some_and(|binding| binding != Binding::Missing)
+            && template.version == Version::Current
+            && !(template.has_keys && self.has_earlier_procedures())
     }
 
     pub(crate) fn has_keys(&self) -> bool {
@@ -651,16 +766,24 @@ impl Installed {
             && self.has(&template.check())
     }
 
-    /// Whether writes or takes depend on one of the guard's tables. Only the current takes use spare epochs.
-    fn needs_table(&self, template: &Template, name: &str) -> bool {
-        let uses_table = |routine: &InstalledRoutine| {
-            routine
-                .body
-                .as_ref()
-                .is_some_and(|body| body.contains(SPARE_EPOCHS))
-        };
+    /// Whether the installed text of one of the workers' procedures names a table.
+    pub(super) fn procedures_use(&self, table: &str) -> bool {
+        let mut bodies = self.procedures.values().flat_map(|routine| &routine.body);
+        bodies.any(|body| body.contains(table))
+    }
+
+    /// Whether writes or takes depend on one of the guard's tables. The procedures of earlier versions use fewer.
+    pub(super) fn needs_table(&self, template: &Template, name: &str) -> bool {
         template.needs_table(name)
-            || name == SPARE_EPOCHS && template.has_keys && self.procedures.values().any(uses_table)
+            || [SPARE_EPOCHS, incarnation::TABLE].contains(&name)
+                && template.has_keys
+                && self.procedures_use(name)
+    }
+
+    /// Whether the guard's row in `active_incarnations` is gone.
+    pub(crate) fn has_lost_incarnation(&self) -> bool {
+        let row = self.row.as_ref();
+        row.is_some_and(|row| row.record.has_incarnation && row.binding == Binding::Missing)
     }
 
     /// Describes each change to a guard that was once complete.
@@ -715,6 +838,13 @@ impl Installed {
         if is_same_template && lacks_table {
             found.push(format!(
                 "a table in schema {SCHEMA} is missing or not InnoDB{effect}"
+            ));
+        }
+
+        if self.has_lost_incarnation() {
+            found.push(format!(
+                "the guard's row in {SCHEMA}.{} was deleted",
+                incarnation::TABLE
             ));
         }
 

@@ -6,8 +6,9 @@
 use fencedlock_core::api::{GuardMode, WriteBoundary};
 
 use super::{
-    installed::Installed,
-    template::{MAX_MESSAGE, Routine, TAKE_CHECKED, Template, Version, fill},
+    incarnation,
+    installed::{Installed, Table},
+    template::{MAX_MESSAGE, PROCEDURES, Routine, TAKE_CHECKED, Template, Version, fill},
 };
 use crate::connection::quote::{QualifiedName, literal};
 
@@ -15,6 +16,20 @@ use crate::connection::quote::{QualifiedName, literal};
 const TAKE_KEY_WITHOUT_FRESH_CLAIMS: &str = include_str!("../sql/migrations/format_4/take_key.sql");
 /// The text of `take_key` and `take_checked` in which each take commits the counter of epochs by itself.
 const TAKE_WITHOUT_SPARE_EPOCHS: &str = include_str!("../sql/migrations/format_5/take.sql");
+/// The texts of [`Template::procedures`] that ignore the incarnation, in the same order.
+const PROCEDURES_WITHOUT_INCARNATIONS: [&str; 6] = [
+    include_str!("../sql/migrations/format_6/ticket.sql"),
+    include_str!("../sql/migrations/format_6/take.sql"),
+    include_str!("../sql/migrations/format_6/extend_key.sql"),
+    include_str!("../sql/migrations/format_6/take.sql"),
+    include_str!("../sql/migrations/format_6/enter.sql"),
+    include_str!("../sql/migrations/format_6/claim_state.sql"),
+];
+/// The template with which the function of [`Version::WithoutIncarnations`] compares a claim in mode Enforce.
+pub(super) const COMPARE_WITHOUT_INCARNATIONS: &str =
+    include_str!("../sql/migrations/format_6/enforce_compare.sql");
+/// The earlier versions that can be proven, the latest first.
+const PROVABLE: [Version; 2] = [Version::WithoutIncarnations, Version::WithoutFreshClaims];
 
 /// Whether a boundary's status has a proof of a guard without the snapshot check. It must not count, even while the
 /// server cannot be tested.
@@ -110,23 +125,26 @@ impl Template {
         self.with_defects(&fill(body, &values))
     }
 
-    /// Whether this guard works with an installed text of one of the [`Self::procedures`]. All guards of a server
-    /// share them, so an earlier guard accepts the current text too.
-    pub(crate) fn accepts(&self, wanted: &Routine, body: &str) -> bool {
-        let is_without_fresh_claims = wanted.name == "take_key"
-            && self.procedure_body(&wanted.name, TAKE_KEY_WITHOUT_FRESH_CLAIMS) == body;
-        let needs_no_fresh_claims =
-            self.version == Version::WithoutFreshClaims || self.is_checked();
-
-        self.is_equivalent(wanted, body) || needs_no_fresh_claims && is_without_fresh_claims
+    /// One of the [`Self::procedures`] as stored format 6 has it.
+    pub(crate) fn without_incarnations(&self, wanted: &Routine) -> Routine {
+        let mut texts = PROCEDURES.iter().zip(PROCEDURES_WITHOUT_INCARNATIONS);
+        let text = texts.find(|(name, _)| **name == wanted.name);
+        wanted.with_body(self.procedure_body(&wanted.name, text.map_or("", |(_, text)| text)))
     }
 
-    /// Whether an installed text of one of the [`Self::procedures`] differs from the current one at most in its speed.
-    /// That does not justify a replacement, which drops the grants on a procedure, and in MySQL fails the calls meanwhile.
-    pub(crate) fn is_equivalent(&self, wanted: &Routine, body: &str) -> bool {
+    /// Whether an installed text of one of the [`Self::procedures`] is the current one, or an earlier one that this guard
+    /// can be proven with. All guards of a server share them, so an earlier guard accepts the current text too.
+    pub(crate) fn accepts(&self, wanted: &Routine, body: &str) -> bool {
+        let is_rendered_from = |text| self.procedure_body(&wanted.name, text) == body;
         let is_take = ["take_key", TAKE_CHECKED].contains(&wanted.name.as_str());
+        let needs_no_fresh_claims = !self.version.has_fresh_claims() || self.is_checked();
+
         body == wanted.body
-            || is_take && self.procedure_body(&wanted.name, TAKE_WITHOUT_SPARE_EPOCHS) == body
+            || body == self.without_incarnations(wanted).body
+            || is_take && is_rendered_from(TAKE_WITHOUT_SPARE_EPOCHS)
+            || wanted.name == "take_key"
+                && needs_no_fresh_claims
+                && is_rendered_from(TAKE_KEY_WITHOUT_FRESH_CLAIMS)
     }
 }
 
@@ -138,32 +156,35 @@ impl Installed {
 
     /// Whether a table is guarded as declared, by an earlier version than the template's.
     pub(crate) fn needs_upgrade(&self, template: &Template, table: &QualifiedName) -> bool {
+        let has_earlier = |version| {
+            version < template.version && self.is_in_force(&template.in_version(version), table)
+        };
+        // The triggers of mode Observe can be the same in two versions.
         self.lacks_snapshot_check(template, table)
-            || template.version == Version::Current
-                && self.is_in_force(&template.in_version(Version::WithoutFreshClaims), table)
+            || PROVABLE.into_iter().any(has_earlier) && !self.is_in_force(template, table)
+    }
+
+    /// Whether the server has the workers' procedures, and none of them knows of incarnations.
+    pub(crate) fn has_earlier_procedures(&self) -> bool {
+        !self.procedures.is_empty() && !self.procedures_use(incarnation::TABLE)
     }
 
     /// The version to compare the guard with: an earlier one that can be proven, until a table has been upgraded.
     pub(crate) fn version(&self, template: &Template) -> Version {
-        let earlier = template
-            .in_version(Version::WithoutFreshClaims)
-            .check()
-            .name;
-
-        let is_earlier = template.has_tables
-            && self
-                .own_triggers(template)
-                .any(|trigger| trigger.used_names().contains(&earlier))
-            && !self
-                .tables
-                .iter()
-                .any(|table| self.has_triggers(template, &table.name));
-
-        if is_earlier {
-            Version::WithoutFreshClaims
-        } else {
-            Version::Current
+        let is_upgraded = |table: &Table| self.has_triggers(template, &table.name);
+        if !template.has_tables || self.tables.iter().any(is_upgraded) {
+            return Version::Current;
         }
+
+        let is_in_use = |version: &Version| {
+            let function = template.in_version(*version).check().name;
+            self.own_triggers(template)
+                .any(|trigger| trigger.used_names().contains(&function))
+        };
+        PROVABLE
+            .into_iter()
+            .find(is_in_use)
+            .unwrap_or(Version::Current)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{
-    activate, checked, ddl,
+    activate, checked, ddl, incarnation,
     install::SCHEMA_LOCK,
     installed::{self, GuardRow, unless_missing},
     template::{
@@ -80,6 +80,10 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
     statements.extend([
         format!("delete from {SCHEMA}.guards where id = {canary}"),
         format!("delete from {SCHEMA}.fences where guard = {canary}"),
+        format!(
+            "delete from {SCHEMA}.{} where guard = {canary}",
+            incarnation::TABLE
+        ),
         format!("delete from {SCHEMA}.key_fences where guard in ({key}, {canary})"),
         format!("delete from {SCHEMA}.openings where guard = {key}"),
         format!("delete from {SCHEMA}.opening_hints where guard in ({key}, {canary})"),
@@ -147,6 +151,12 @@ pub(crate) async fn delete_fence(
 
     unless_missing(session.query(&checked::delete_mode(template)).await)?;
     let key = template.key();
+    let unbind = format!(
+        "delete from {SCHEMA}.{} where guard = {key}",
+        incarnation::TABLE
+    );
+    unless_missing(session.query(&unbind).await)?;
+
     let delete = format!(
         "start transaction; select epoch from {SCHEMA}.fences where guard = {key} for update; delete from \
          {SCHEMA}.fences where guard = {key}; delete from {SCHEMA}.guards where id = {key}; commit"

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{
     ddl::{self, Definer},
-    installed::{Installed, Trigger},
+    installed::{Installed, Record, Trigger},
     template::{ROLE, Routine, SCHEMA, Template, UNCLAIMED_SUFFIX, drop_routine, used_by},
 };
 use crate::connection::{
@@ -37,6 +37,7 @@ pub(crate) async fn provide(
 
 /// Replaces a routine that triggers call, and that was changed.
 async fn replace_changed(session: &mut Session, wanted: &Routine, definer: Definer) -> Result<()> {
+    let wanted = &wanted.for_flavor(session.flavor);
     // Mode Enforce fails every write while the routine is missing, so a trial first shows that it can be
     // created. DROP waits for the transactions that the changed routine has admitted.
     let trial = wanted.renamed(format!("{}_trial", wanted.name));
@@ -65,6 +66,7 @@ pub(crate) async fn create(
     wanted: &Routine,
     definer: Definer,
 ) -> Result<()> {
+    let wanted = wanted.for_flavor(session.flavor);
     ddl::run_as(
         session,
         definer,
@@ -80,6 +82,7 @@ pub(crate) async fn replace(
     wanted: &Routine,
     definer: Definer,
 ) -> Result<()> {
+    let wanted = wanted.for_flavor(session.flavor);
     let statement = match session.flavor {
         Flavor::MariaDb => format!(
             "create or replace {}{}",
@@ -102,6 +105,7 @@ pub(crate) async fn drop_unused(
     session: &mut Session,
     template: &Template,
     installed: &Installed,
+    record: &Record,
 ) -> Result<()> {
     let declared = installed
         .tables
@@ -124,6 +128,15 @@ pub(crate) async fn drop_unused(
             .flatten()
             .flat_map(Trigger::used_names),
     );
+
+    // A dump may bring a dropped table back, with triggers that call these.
+    for (_, name) in installed.routines.keys() {
+        if let Some((log, check)) =
+            used_by(name).filter(|(log, _)| record.dropped_at.contains_key(*log))
+        {
+            used.extend([name.clone(), log.to_owned(), check]);
+        }
+    }
 
     for ((kind, name), routine) in &installed.routines {
         let is_own = [ROLE, &session.login].contains(&user_of(&routine.definer));

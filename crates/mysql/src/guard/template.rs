@@ -6,6 +6,7 @@ use fencedlock_core::{
     util::{digest::hash, sql::render},
 };
 
+use super::{incarnation, migrations::COMPARE_WITHOUT_INCARNATIONS};
 use crate::connection::{
     error::{NO_CLAIM, NOT_OWNER, STALE_TICKET},
     quote::{LOGIN, QualifiedName, identifier, list, literal},
@@ -60,7 +61,8 @@ pub(crate) const SPARE_EPOCHS: &str = "spare_epochs";
 /// How long a change of a guard waits for another one, in seconds.
 pub(crate) const LOCK_WAIT: u64 = 5;
 /// The tables that all guards of a server share.
-pub(crate) const COMMON_TABLES: [&str; 11] = [
+pub(crate) const COMMON_TABLES: [&str; 12] = [
+    incarnation::TABLE,
     "guards",
     "fences",
     SPARE_EPOCHS,
@@ -148,6 +150,18 @@ impl Routine {
         format!("{kind} {SCHEMA}.{name}{signature} {body}")
     }
 
+    /// The same routine as a server of this flavor needs it.
+    pub(crate) fn for_flavor(&self, flavor: Flavor) -> Self {
+        self.with_body(incarnation::for_flavor(&self.body, flavor))
+    }
+
+    pub(crate) fn with_body(&self, body: String) -> Self {
+        Self {
+            body,
+            ..self.renamed(self.name.clone())
+        }
+    }
+
     pub(crate) fn renamed(&self, name: String) -> Self {
         Self {
             kind: self.kind,
@@ -170,14 +184,22 @@ pub(crate) fn drop_routine(kind: &str, name: &str) -> String {
 }
 
 /// The versions of the guard's text. `migrations` renders and recognises the earlier ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Version {
     /// Stored format 3. It refuses former owners but not old snapshots, so it suffices for a takeover, and not for
     /// a proof.
     WithoutSnapshotCheck,
     /// Stored format 4. It can be proven, but each write with a claim starts its transaction's snapshot.
     WithoutFreshClaims,
+    /// Stored formats 5 and 6. It can be proven, but admits a claim after a restore or a failover.
+    WithoutIncarnations,
     Current,
+}
+
+impl Version {
+    pub(crate) fn has_fresh_claims(self) -> bool {
+        self > Self::WithoutFreshClaims
+    }
 }
 
 /// Everything that the text of a guard depends on.
@@ -305,11 +327,22 @@ impl Template {
     /// procedures have.
     pub(crate) fn needs_table(&self, name: &str) -> bool {
         match name {
-            "opening_hints" | "former_claims" => self.version == Version::Current,
+            "opening_hints" | "former_claims" => self.version.has_fresh_claims(),
+            incarnation::TABLE => self.triggers_read_incarnation(),
             "check_modes" | "check_marks" | "checked_takes" => self.is_checked(),
             SPARE_EPOCHS => false,
             _ => true,
         }
+    }
+
+    /// Whether the triggers refuse every claim of a key until a take of the current version has stored the incarnation.
+    pub(crate) fn triggers_read_incarnation(&self) -> bool {
+        self.has_tables && self.mode == GuardMode::Enforce && self.version == Version::Current
+    }
+
+    /// The ID of the guard that owns its tables, as a literal. For a canary, that is its boundary's guard.
+    pub(crate) fn owner_key(&self) -> String {
+        literal(&self.tables_id)
     }
 
     /// The ID as a literal.
@@ -394,9 +427,8 @@ impl Template {
     /// The table whose AUTO_INCREMENT counts the refused writes without a claim instead of the log. Nothing else
     /// survives the rollback of a refusal, and a table has only one such counter.
     fn unclaimed_counter(&self, table: &QualifiedName) -> Option<QualifiedName> {
-        let has_one = self.mode == GuardMode::Enforce
-            && self.version == Version::Current
-            && *table != entry();
+        let has_one =
+            self.mode == GuardMode::Enforce && self.version.has_fresh_claims() && *table != entry();
         has_one.then(|| QualifiedName::new(SCHEMA, self.log(table).name + UNCLAIMED_SUFFIX))
     }
 
@@ -564,7 +596,11 @@ impl Template {
                  {SCHEMA}.openings o{} lock in share mode; {}; end",
                 self.check().name,
                 if self.has_keys { "key_fences" } else { "fences" },
-                if self.version == Version::Current { ", fencedlock.opening_hints h" } else { "" },
+                match self.version {
+                    Version::Current => ", fencedlock.opening_hints h, fencedlock.active_incarnations i",
+                    Version::WithoutIncarnations => ", fencedlock.opening_hints h",
+                    Version::WithoutFreshClaims | Version::WithoutSnapshotCheck => "",
+                },
                 self.add_to_log(table)
             ),
         })
@@ -617,9 +653,10 @@ impl Template {
             ("@other_format@", literal(OTHER_FORMAT)),
             ("@row_id@", ROW_ID.to_owned()),
             ("@counter_id@", literal("000")),
-            ("@counted@", counted),
+            ("@counted@", counted.clone()),
             ("@prefix@", literal(&prefix(&self.lock))),
         ]);
+        values.extend(self.incarnation_values(&counted));
         // Nothing moves the fence of an opened guard for a Lease. The owner of a key moves its fence itself.
         let later_owner = if self.has_keys {
             ""
@@ -641,12 +678,54 @@ impl Template {
         }
     }
 
+    /// The values with which [`Self::check`] compares the incarnation.
+    ///
+    /// A deferred write repeats a row of the log without counting. MariaDB then gives its transaction an ID, by which the
+    /// operator can terminate it.
+    fn incarnation_values(&self, counted: &str) -> Vec<(&'static str, String)> {
+        let (key, table) = (self.key(), incarnation::TABLE);
+        let (guard, await_activation) = if self.has_keys {
+            let condition = incarnation::may_be_of_process("offered");
+            (format!("if({condition}, {key}, null)"), String::new())
+        } else {
+            let values = [
+                ("@not_activated@", literal(incarnation::NOT_ACTIVATED)),
+                ("@counted@", counted.to_owned()),
+            ];
+            let signal = fill(include_str!("../sql/await_activation.sql"), &values);
+            (key, signal)
+        };
+        let join = format!(" left join {SCHEMA}.{table} i on i.guard = {guard}");
+
+        let mut values = incarnation::values();
+        values.extend([
+            ("@fence_and_incarnation@", self.fence_of_offer(&join)),
+            ("@await_activation@", await_activation),
+        ]);
+        values
+    }
+
+    /// The fence `f` of the claim `offered`, as a table with a join and a WHERE clause.
+    fn fence_of_offer(&self, join: &str) -> String {
+        let (key, slot) = (self.key(), slot_of("offered"));
+        if self.has_keys {
+            format!(
+                "{SCHEMA}.key_fences f force index (primary){join} where f.id = {slot} and f.guard = {key}"
+            )
+        } else {
+            format!("{SCHEMA}.fences f{join} where f.guard = {key}")
+        }
+    }
+
     /// The templates with which [`Self::check`] compares a claim, and refuses a write.
     fn parts_of_check(&self) -> (&'static str, &'static str) {
         match self.mode {
-            _ if self.version != Version::Current => self.parts_without_fresh_claims(),
+            _ if !self.version.has_fresh_claims() => self.parts_without_fresh_claims(),
             GuardMode::Enforce => (
-                include_str!("../sql/enforce_compare.sql"),
+                match self.version {
+                    Version::Current => include_str!("../sql/enforce_compare.sql"),
+                    _ => COMPARE_WITHOUT_INCARNATIONS,
+                },
                 include_str!("../sql/enforce_refuse.sql"),
             ),
             GuardMode::Observe => (
@@ -658,20 +737,12 @@ impl Template {
 
     /// The values that the templates of every version have.
     pub(super) fn common_values(&self) -> Vec<(&'static str, String)> {
-        let (key, slot) = (self.key(), slot_of("offered"));
-        let fence = if self.has_keys {
-            format!(
-                "{SCHEMA}.key_fences f force index (primary) where f.id = {slot} and f.guard = {key}"
-            )
-        } else {
-            format!("{SCHEMA}.fences f where f.guard = {key}")
-        };
         vec![
             (
                 "@line_start@",
                 format!("concat(x'0a', {})", literal(&prefix(&self.lock))),
             ),
-            ("@fence@", fence),
+            ("@fence@", self.fence_of_offer("")),
             ("@is_writer@", is_one_of(&self.writers)),
             ("@is_other_writer@", is_one_of(&self.shared_with)),
             ("@login@", LOGIN.to_owned()),
@@ -729,12 +800,13 @@ impl Template {
              outdated: read a new one, and acquire the lock again';",
             sqlstate(STALE_TICKET)
         );
-        let values = [
+        let mut values = vec![
             ("@login@", LOGIN.to_owned()),
             ("@refuse_ticket@", refuse_ticket),
             ("@slot@", slot_of("of_claim")),
             ("@is_take_key@", (name == "take_key").to_string()),
         ];
+        values.extend(incarnation::values());
         self.with_defects(&fill(template, &values))
     }
 
@@ -836,6 +908,7 @@ mod tests {
             ),
             (OLD_SNAPSHOT.to_owned(), "fencedlock explain FL002"),
             (OTHER_FORMAT.to_owned(), "fencedlock explain FL002"),
+            (incarnation::NOT_ACTIVATED.to_owned(), "retry"),
         ] {
             assert!(
                 message.len() <= MAX_MESSAGE && message.ends_with(end),

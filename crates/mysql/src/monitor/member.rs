@@ -48,8 +48,7 @@ pub(super) async fn snapshot(
             server.identity(),
             server.not_durable(),
             server.failover_risk(),
-            server.replication(),
-            context.server.replication.setbacks(),
+            server.has_replicas(),
             bypasses,
         ),
         (

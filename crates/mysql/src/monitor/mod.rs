@@ -4,3 +4,4 @@ mod member;
 pub(crate) mod poll;
 mod round;
 mod takes;
+mod vigil;

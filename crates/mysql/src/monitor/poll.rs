@@ -22,6 +22,7 @@ use super::{
     member::{self, Member},
     round::Round,
     takes,
+    vigil::Vigil,
 };
 use crate::{
     audit::bypass::AuditResults,
@@ -31,7 +32,10 @@ use crate::{
         session::Session,
         tracker::{Audited, Snapshot, Tracker},
     },
-    guard::{context::Context, installed::Installed},
+    guard::{
+        context::Context,
+        installed::{GuardRow, Installed},
+    },
 };
 
 /// Runs the polls of one server's boundaries, in the order in which they joined.
@@ -60,10 +64,17 @@ pub(crate) fn follow(
         last_audit: Mutex::default(),
     };
     let member = poller.add(NEXT_KEY.fetch_add(1, Ordering::Relaxed), member);
-    async move { poller.run(member, MySqlRounds, timers.sql_poll).await }
+    async move {
+        poller
+            .run(member, MySqlRounds::default(), timers.sql_poll)
+            .await
+    }
 }
 
-struct MySqlRounds;
+#[derive(Default)]
+struct MySqlRounds {
+    vigil: Vigil,
+}
 
 impl Rounds<Member> for MySqlRounds {
     const STARTS_WITH_NEW_MEMBERS: bool = true;
@@ -82,6 +93,7 @@ impl Rounds<Member> for MySqlRounds {
             Err(error) => return fail(members, &error, Instant::now()),
         };
 
+        self.vigil.release();
         let began = Instant::now();
         let mut round = Round::default();
         let mut open: Option<(Session, Server)> = None;
@@ -102,6 +114,11 @@ impl Rounds<Member> for MySqlRounds {
                 return;
             };
 
+            if index == 0 {
+                self.vigil.remember(session);
+                report_fences(members, session).await;
+            }
+
             // Without a guard nothing is proven yet, and a proof is probably in the queue. Reporting the installation
             // would cause a second one.
             let is_skipped = member.is_uninstalled() && tenant.has_backlog(Work::UrgentExamination);
@@ -111,7 +128,6 @@ impl Rounds<Member> for MySqlRounds {
                 Some(read(member, session, server, &mut round).await)
             };
 
-            (member.on_poll)(Ok(None));
             match result {
                 Some(Ok((snapshot, audited))) => member.report(snapshot, audited, began),
                 Some(Err(StoreError::Refused(cause))) => {
@@ -123,10 +139,29 @@ impl Rounds<Member> for MySqlRounds {
             // Queries that are answered from memory never yield, and this thread also runs the takeovers.
             tokio::task::yield_now().await;
         }
+
+        if let Some((session, _)) = open {
+            self.vigil.keep(session);
+        }
+    }
+
+    async fn until_reconnected(&mut self) {
+        self.vigil.until_reconnected().await;
     }
 
     async fn beside_rounds(members: &[Arc<Member>]) {
         takes::unblock(members).await;
+    }
+}
+
+/// Tells each member that the server has answered, and with which fence. It comes before the slow reads of the catalogue,
+/// because an owner may be waiting for its readmission.
+async fn report_fences(members: &[Arc<Member>], session: &mut Session) {
+    let rows = step(GuardRow::read_where(session, "length(g.boundary) > 0")).await;
+    let rows = rows.unwrap_or_default();
+    for member in members {
+        let row = rows.get(&member.context.template.id);
+        (member.on_poll)(Ok(row.and_then(GuardRow::polled)));
     }
 }
 
@@ -182,7 +217,7 @@ async fn read(
 async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Session, Server)> {
     let failures = replaced.map(Session::into_failures).unwrap_or_default();
     let mut session = context.connect().await?;
-    let server = Server::read_into(&mut session, &context.server.replication).await?;
+    let server = Server::read(&mut session).await?;
 
     if let Some(identity) = server.unique_identity() {
         context.server.tenant.identify(&identity);

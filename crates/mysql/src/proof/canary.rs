@@ -21,9 +21,7 @@ use crate::{
     guard::{
         activate, blockers, checked,
         context::Context,
-        install,
-        installed::GuardRow,
-        keys,
+        incarnation, install, keys,
         template::{CHECKED_SUFFIX, ENTER, OLD_SNAPSHOT, SCHEMA, TAKE_CHECKED, Template},
     },
 };
@@ -70,7 +68,11 @@ pub(crate) async fn prove(
             control: session,
             held,
             issued: Vec::new(),
+            row: 0,
+            key: 0,
         };
+
+        canary.create_rows().await?;
 
         let steps = steps(check, answers);
         answers.extend(run::run_steps(&mut canary, &steps, &run::id()).await);
@@ -138,6 +140,10 @@ struct MySqlCanary<'a> {
     held: Session,
     /// With keys, the holder that the server chose for each scripted epoch and holder.
     issued: Vec<(String, &'static str, String)>,
+    /// The primary key of the row that it writes. It is random, so that it is not among the rows of a dump that is loading.
+    row: u64,
+    /// The key that it takes. It is the ID of its own fence, which is not among the rows of such a dump either.
+    key: u64,
 }
 
 impl MySqlCanary<'_> {
@@ -179,10 +185,11 @@ impl MySqlCanary<'_> {
         ))
     }
 
-    fn upsert(table: &QualifiedName, marker: &str) -> String {
+    fn upsert(&self, table: &QualifiedName, marker: &str) -> String {
         format!(
-            "insert into {} values (1, {marker}) on duplicate key update marker = values(marker)",
-            table.quoted()
+            "insert into {} values ({}, {marker}) on duplicate key update marker = values(marker)",
+            table.quoted(),
+            self.row
         )
     }
 
@@ -210,17 +217,45 @@ impl MySqlCanary<'_> {
         Ok(())
     }
 
-    async fn reset_fence(&mut self) -> Result<()> {
+    /// Creates the rows of the canary's guard, binds it to this incarnation, and chooses its row and its key.
+    async fn create_rows(&mut self) -> Result<()> {
         let template = &self.context.template;
-        if GuardRow::read(self.control, template).await?.is_none() {
-            self.control.run(&install::create_rows(template)).await?;
+        let key = template.key();
+        let slot = format!("select min(id) from {SCHEMA}.key_fences where guard = {key}");
+
+        incarnation::identify_in(self.control).await?;
+        let create = format!(
+            "{}; {}; select floor(rand() * 2147483647), ({slot})",
+            install::create_canary_rows(template),
+            incarnation::reset(template)
+        );
+        let chosen = self.control.one(&create).await?;
+        (self.row, self.key) = (chosen.number(0), chosen.number(1));
+        if !template.has_keys {
+            return Ok(());
         }
 
+        if self.key == 0 {
+            let insert = format!(
+                "insert into {SCHEMA}.key_fences (guard, taken_at) values ({key}, utc_timestamp()); {slot}"
+            );
+            self.key = self.control.one(&insert).await?.number(0);
+        }
+        let name = format!(
+            "update {SCHEMA}.key_fences set key_hash = unhex(sha2('{0}', 256)) where id = {0} and guard = {key}",
+            self.key
+        );
+        self.control.run(&name).await
+    }
+
+    async fn reset_fence(&mut self) -> Result<()> {
+        let template = &self.context.template;
         let key = template.key();
         let reset = format!(
             "update {SCHEMA}.fences set epoch = 0, claim = null, ticket_floor = 0, pending_floor = 0 where \
              guard = {key}; update {SCHEMA}.key_fences set epoch = 0, claim = null where guard = {key} and \
-             key_hash = unhex(sha2('', 256))"
+             id = {}",
+            self.key
         );
         self.control.run(&reset).await?;
 
@@ -235,7 +270,9 @@ impl MySqlCanary<'_> {
         }
 
         if self.check == Check::Enter {
-            self.control.run(&checked::set_mode(template)).await?;
+            self.control
+                .run(&checked::set_canary_mode(template))
+                .await?;
         }
 
         Ok(())
@@ -254,8 +291,9 @@ impl MySqlCanary<'_> {
 
     fn call_take(&self, procedure: &str, ticket: u64) -> String {
         format!(
-            "call {SCHEMA}.{procedure}({}, {ticket}, '')",
-            literal(&self.template().lock)
+            "call {SCHEMA}.{procedure}({}, {ticket}, '{}')",
+            literal(&self.template().lock),
+            self.key
         )
     }
 
@@ -319,7 +357,7 @@ impl MySqlCanary<'_> {
         }
 
         let statement = match write.kind {
-            WriteKind::Upsert => Self::upsert(&self.table, &marker),
+            WriteKind::Upsert => self.upsert(&self.table, &marker),
             WriteKind::Delete => format!("delete from {}", self.table.quoted()),
         };
         let sql = format!(
@@ -340,7 +378,7 @@ impl MySqlCanary<'_> {
         let claim = set_claim(self.claim(old).as_deref());
         let write = self
             .check
-            .write(&Self::upsert(&self.table, &literal(marker)));
+            .write(&self.upsert(&self.table, &literal(marker)));
         let (begin, finish) = match race {
             Race::HasWritten => (format!("start transaction; {write}"), "commit".to_owned()),
             Race::HasBegun => (BEGIN_SNAPSHOT.to_owned(), format!("{write}; commit")),
@@ -390,13 +428,8 @@ impl MySqlCanary<'_> {
         self.held.run(BEGIN_SNAPSHOT).await?;
         let claim = set_claims(Some(&self.new_owner(4).await?), Some(&earlier));
 
-        let result = self
-            .held
-            .run(&format!(
-                "{claim}; {}",
-                Self::upsert(&self.table, "'snapshot'")
-            ))
-            .await;
+        let write = self.upsert(&self.table, "'snapshot'");
+        let result = self.held.run(&format!("{claim}; {write}")).await;
         self.held.run("rollback").await?;
 
         Ok(match result {
@@ -442,7 +475,7 @@ impl MySqlCanary<'_> {
             format!(
                 "{}; {}",
                 set_claim(claim),
-                self.check.write(&Self::upsert(table, "'variant'"))
+                self.check.write(&self.upsert(table, "'variant'"))
             )
         };
         let with_foreign = format!("other/lock=1@a\n{current}");
@@ -451,7 +484,7 @@ impl MySqlCanary<'_> {
             format!(
                 "{}; {}",
                 set_claims(Some(claim), None),
-                self.check.write(&Self::upsert(&self.table, "'variant'"))
+                self.check.write(&self.upsert(&self.table, "'variant'"))
             )
         };
 
@@ -488,7 +521,7 @@ impl MySqlCanary<'_> {
                 (
                     Probe::CurrentAccepted,
                     "a shared write without a claim",
-                    write(&shared, None),
+                    format!("{}; delete from {}", write(&shared, None), shared.quoted()),
                     None,
                 ),
                 (
@@ -541,7 +574,7 @@ impl MySqlCanary<'_> {
         let sql = format!(
             "{}; prepare held from '{}'; set @marker = {}; {}",
             set_claim(self.claim(claim).as_deref()),
-            Self::upsert(&self.table, "?"),
+            self.upsert(&self.table, "?"),
             literal(marker),
             self.check.write("execute held using @marker")
         );

@@ -1,6 +1,6 @@
--- The server_uuid of each connected replica, which it sets as a variable before it reads the binary log.
+-- The connected replicas. Each sets its server_uuid as a variable before it reads the binary log.
 -- A reader that performance_schema has no room for counts too.
-select coalesce(min(cast(v.variable_value as char)), 'unknown')
+select p.id
   from information_schema.processlist p
   left join performance_schema.threads t on t.processlist_id = p.id
   left join performance_schema.user_variables_by_thread v

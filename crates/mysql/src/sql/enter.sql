@@ -3,7 +3,7 @@ begin
   declare of_claim mediumblob;
   declare its_guard binary(16);
   declare is_standby boolean default concat(@@global.read_only) not in ('0', 'OFF') or @@global.innodb_read_only;
-  declare enforced, is_stale boolean;
+  declare enforced, is_stale, is_current boolean;
   declare continue handler for not found begin end;
   set @fencedlock_claim = claims;
   while locate(concat('-checked', x'0a'), rest) > 0 do
@@ -21,10 +21,16 @@ begin
     else
       begin
         declare exit handler for 1792 select count(*) into is_stale from fencedlock.check_marks c where c.id = 0 limit 1 lock in share mode;
-        select m.guard, m.is_enforced, m.is_enforced and not (k.guard <=> m.guard and k.claim <=> of_claim) into its_guard, enforced, is_stale
+        @identify_once@
+        select m.guard, m.is_enforced, m.is_enforced and not (k.guard <=> m.guard and k.claim <=> of_claim), @is_key_live@ into its_guard, enforced, is_stale, is_current
           from fencedlock.check_modes m left join fencedlock.key_fences k force index (primary) on k.id = if(m.is_enforced, @slot@, null)
+          left join fencedlock.active_incarnations i on i.guard = if(m.is_enforced and @may_be_of_process@, m.guard, null)
          where m.key_lock = substring_index(of_claim, '=', 1) and not exists (select 1 from fencedlock.check_marks c where c.id = 0 for update)
          limit 1 lock in share mode;
+        if is_current is not true and enforced and not is_stale then
+          select count(*) = 0 into is_stale from fencedlock.opening_hints h where h.guard = its_guard and h.is_open limit 1 lock in share mode;
+          set @fencedlock_process = if(is_stale, null, @fencedlock_process);
+        end if;
       end;
     end if;
     if is_stale or not enforced then

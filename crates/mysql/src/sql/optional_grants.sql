@@ -40,10 +40,6 @@ create procedure fencedlock.grant_privileges() sql security invoker begin
       grant process /*!80029 , set_any_definer */ on *.* to @operator@; -- only in MySQL since 8.2
     end if;
   end;
-  begin
-    declare exit handler for 1045, 1227, 1698 begin end;
-    grant process /*M!100600 , replication master admin */ on *.* to @operator@;
-  end;
 end
 $$
 delimiter ;

@@ -1,3 +1,12 @@
+create table if not exists fencedlock.active_incarnations (
+  guard       binary(16)      not null primary key,
+  process     bigint unsigned not null,
+  server_id   bigint unsigned not null,
+  seal        float           not null,
+  ticket_mask bigint unsigned not null default 0,
+  first_epoch bigint unsigned not null default 0
+) engine = InnoDB;
+
 create table if not exists fencedlock.guards (
   id           binary(16)      not null primary key,
   boundary     varbinary(320)  not null,

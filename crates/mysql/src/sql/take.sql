@@ -2,13 +2,13 @@ take: begin
   declare its_guard binary(16);
   declare its_nonce binary(36);
   declare writers blob;
-  declare removed, observing, checked boolean;
+  declare removed, observing, checked, is_current boolean;
   declare divider binary(1);
   declare timeout int unsigned;
   declare caller_timeout int unsigned default @@session.innodb_lock_wait_timeout;
   declare caller_insert_id bigint unsigned default last_insert_id();
   declare its_hash binary(32) default unhex(sha2(of_key, 256));
-  declare marks, slot, former, issued, swept, lowest, its_epoch, drawn, spare bigint unsigned;
+  declare marks, slot, former, issued, swept, lowest, its_epoch, drawn, spare, mask bigint unsigned;
   declare waits int default 0;
   declare mine, replaced varbinary(1024);
   declare continue handler for not found begin end;
@@ -20,9 +20,10 @@ take: begin
       resignal;
     end;
     start transaction;
-    select g.id, g.nonce, g.key_writers, g.is_removed, locate('"isObserving":true', g.record) > 0, g.take_timeout, f.epoch, f.ticket_floor, k.id, k.epoch
-      into its_guard, its_nonce, writers, removed, observing, timeout, issued, lowest, slot, former
-      from fencedlock.guards g join fencedlock.fences f on f.guard = g.id
+    @identify_once@
+    select g.id, g.nonce, g.key_writers, g.is_removed, locate('"isObserving":true', g.record) > 0, g.take_timeout, f.epoch, f.ticket_floor, k.id, k.epoch, i.ticket_mask, @is_live@
+      into its_guard, its_nonce, writers, removed, observing, timeout, issued, lowest, slot, former, mask, is_current
+      from fencedlock.guards g join fencedlock.fences f on f.guard = g.id left join fencedlock.active_incarnations i on i.guard = g.id
       left join fencedlock.key_fences k on k.guard = g.id and k.key_hash = its_hash
      where g.key_lock = of_lock;
     set checked = left(writers, 1) <=> x'00', divider = if(checked, x'00', x'0a');
@@ -34,16 +35,34 @@ take: begin
     if checked and @is_take_key@ then
       signal sqlstate 'FL003' set mysql_errno = 30003, message_text = 'fencedlock: this lock has checked transactions: upgrade the worker library, or call fencedlock.take_checked and fencedlock.enter';
     end if;
-    if its_guard is null or writers <> x'00' and locate(concat(divider, @login@, divider), writers) = 0 then
+    if mask is null or writers <> x'00' and locate(concat(divider, @login@, divider), writers) = 0 then
       signal sqlstate 'FL003' set mysql_errno = 30003, message_text = 'fencedlock: this server issues no epochs of that lock to this user: check its name and spec.mysql.writerUsers';
     end if;
-    if (length(of_key) <= 1024 and ticket between 0 and issued) is not true then
+    @read_mask@
+    if (length(of_key) <= 1024 and ticket between 0 and (1 << 53) - 1 and (mask > 0 or ticket <= issued or ticket >= 1 << 52)) is not true then
       signal sqlstate 'FL003' set mysql_errno = 30003, message_text = 'fencedlock: pass a result of fencedlock.ticket, and a key of at most 1024 bytes';
     end if;
-    if ticket < lowest or ticket < former then
+    set ticket = ticket ^ mask;
+    if ticket > issued and (observing or exists (select 1 from fencedlock.openings o where o.guard = its_guard)) then
+      set ticket = issued;
+    end if;
+    if ticket > issued or ticket < lowest or ticket < former then
       @refuse_ticket@
     end if;
     set session innodb_lock_wait_timeout = timeout;
+    if not is_current then
+      select f.epoch into issued from fencedlock.fences f where f.guard = its_guard for update;
+      select @is_live@, greatest(f.epoch, i.first_epoch) + @skipped_epochs@ into is_current, drawn
+        from fencedlock.fences f join fencedlock.active_incarnations i on i.guard = f.guard where f.guard = its_guard;
+      if not is_current then
+        update fencedlock.active_incarnations i set @current_values@, i.ticket_mask = mask, i.first_epoch = drawn where i.guard = its_guard;
+        update fencedlock.fences f set f.epoch = drawn where f.guard = its_guard;
+        set issued = drawn;
+      end if;
+      commit;
+      set transaction isolation level read committed;
+      start transaction;
+    end if;
     if checked and observing is not true then
       select count(*) into marks from fencedlock.check_marks c where c.id = 1 for update;
       commit;
@@ -90,7 +109,7 @@ take: begin
       @refuse_ticket@
     end if;
     set its_epoch = coalesce(spare, issued + 1);
-    set mine = concat(of_lock, '=', its_epoch, '@', slot, '-', left(sha2(concat(uuid(), rand()), 256), 16), if(checked, '-checked', ''));
+    set mine = concat(of_lock, '=', its_epoch, '@0', slot, '-', right(@fencedlock_process, 4), left(sha2(concat(uuid(), rand()), 256), 12), if(checked, '-checked', ''));
     update fencedlock.key_fences k set k.epoch = its_epoch, k.claim = mine, k.taken_at = utc_timestamp() where k.id = slot;
     if spare is not null then
       update fencedlock.spare_epochs s set s.epoch = 0 where s.nonce = its_nonce and s.seat = spare % 64;
@@ -101,7 +120,7 @@ take: begin
         insert into fencedlock.spare_epochs values (its_nonce, issued % 64, issued) on duplicate key update epoch = issued;
       end while;
       update fencedlock.fences f set f.epoch = issued where f.guard = its_guard;
-      if checked then
+      if checked and @fencedlock_probe is null then
         insert into fencedlock.checked_takes values (its_guard, @login@, uuid()) on duplicate key update login = @login@, id = uuid();
       end if;
     end if;

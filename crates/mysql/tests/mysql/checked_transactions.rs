@@ -8,7 +8,6 @@ use fencedlock_testkit::eventually;
 use serde_json::json;
 
 const INVALID_TAKE: u16 = 30003;
-const STALE_TICKET: u16 = 30004;
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
 const COUNT: &str = "select count(*) from app.t";
 /// The lock that `enter` takes on a key.
@@ -455,7 +454,7 @@ async fn a_replica_neither_refuses_the_owner_nor_waits_for_its_transactions() {
     );
     taker.take_checked("k").await.unwrap();
     // The other twin: a proof that does not wait for it either, although its stale write lands.
-    let lock = "insert into fencedlock.check_marks values (1) on duplicate key update id = 1";
+    let lock = "update fencedlock.check_marks set id = 1 where id = 1";
     prove(&impatient.with_defect(lock, "do 0")).await;
     assert_eq!(reader.code(&format!("{INSERT}; commit")).await, OK);
     assert!(is_proven(

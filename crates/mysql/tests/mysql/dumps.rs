@@ -1,37 +1,11 @@
 //! Dumps and restores with the real tool: `mariadb-dump`, or the `mysqldump` that `MYSQL_DUMP` names.
 
-use std::process::Command;
-
 use fencedlock_store::{ExamineRequest, MovedBy};
 use fencedlock_test_servers::{BackendExt, mysql::*};
 use fencedlock_testkit::reserve_port;
 use serde_json::json;
 
-/// The options of the manual's dump.
-const COMPLETE: [&str; 5] = [
-    "--single-transaction",
-    "--routines",
-    "--databases",
-    "app",
-    "fencedlock",
-];
 const CONFIRMED: [&str; 2] = ["open-copy", "--confirm-copy"];
-
-fn dump(server: &Server, arguments: &[&str]) -> Vec<u8> {
-    let mysqldump = std::env::var_os("MYSQL_DUMP");
-    let mut command = Command::new(mysqldump.clone().unwrap_or_else(|| "mariadb-dump".into()));
-    command
-        .args(["--no-defaults", "--user=root", "--socket"])
-        .arg(server.dir.path().join("socket"));
-    command.args(mysqldump.map(|_| "--set-gtid-purged=OFF"));
-    let output = command.args(arguments).output().unwrap();
-    assert!(
-        output.status.success(),
-        "{command:?}: {}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    output.stdout
-}
 
 fn restore_into(server: &Server, schema: &str, dump: &[u8]) {
     server.load(
@@ -61,10 +35,11 @@ async fn a_restore_in_place_keeps_the_guard() {
         activate(&backend, 2).await;
         server.assert_guarded(&backend, mode).await;
         for arguments in [&["app", "t"][..], &COMPLETE] {
-            let (saved, rows) = (dump(&server, arguments), server.sql("select * from app.t"));
+            let (saved, rows) = (server.dump(arguments), server.sql("select * from app.t"));
             assert_eq!(server.session("web").await.code(INSERT).await, OK);
             restore_into(&server, "app", &saved);
             assert_eq!(server.sql("select * from app.t"), rows);
+            activate(&backend, 2).await;
             server.assert_guarded(&backend, mode).await;
         }
     }
@@ -80,12 +55,13 @@ async fn checked_transactions_work_after_a_restore_and_in_an_opened_copy() {
         worker.take_checked("k").await.unwrap(),
         worker.take_checked("k").await.unwrap(),
     );
-    let saved = dump(&original, &COMPLETE);
+    let saved = original.dump(&COMPLETE);
     original.load(&saved);
+    let next = worker.take_checked("other").await.unwrap();
     assert_eq!(
         [
-            worker.write_checked(&former).await,
-            worker.write_checked(&current).await
+            worker.write_checked(&current).await,
+            worker.write_checked(&next).await
         ],
         [NOT_OWNER, OK]
     );
@@ -94,7 +70,7 @@ async fn checked_transactions_work_after_a_restore_and_in_an_opened_copy() {
     assert!(error.contains("not a copy"), "{error}");
 
     // Without its routines, nothing shows that this server lacks the guard's role.
-    copy.load(&dump(&original, &["--databases", "app", "fencedlock"]));
+    copy.load(&original.dump(&["--databases", "app", "fencedlock"]));
     let error = Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap_err();
     assert!(error.contains("--confirm-copy"), "{error}");
     copy.load(&saved);
@@ -127,7 +103,7 @@ async fn a_boundary_closes_an_opened_copy() {
     let [on_original, on_copy] =
         [&original, &copy].map(|server| server.enforcing().with_database_epochs(Some(true)));
     prove(&on_original).await;
-    copy.load(&dump(&original, &COMPLETE));
+    copy.load(&original.dump(&COMPLETE));
     let mut web = copy.session("web").await;
     assert!(
         web.refusal(INSERT)
@@ -163,7 +139,7 @@ async fn opening_a_copy_in_another_schema_leaves_the_original_closed() {
     let server = Server::new();
     let backend = server.enforcing();
     activate(&backend, 2).await;
-    restore_into(&server, "staging", &dump(&server, &["app"]));
+    restore_into(&server, "staging", &server.dump(&["app"]));
     let mut admin = server.session("admin").await;
     assert_ne!(admin.code(WRITE).await, OK);
     Server::guard_command(&format!("{}/staging", server.url("admin")), &["open-copy"]).unwrap();
@@ -200,7 +176,7 @@ async fn an_original_that_no_operator_has_examined_since_its_start_is_not_opened
     assert_stays_closed(&server, "the script").await;
 
     // A copy beside the script's guard.
-    restore_into(&server, "staging", &dump(&server, &["app"]));
+    restore_into(&server, "staging", &server.dump(&["app"]));
     assert_stays_closed(&server, "the script and a copy").await;
     Server::guard_command(&format!("{}/staging", server.url("admin")), &CONFIRMED).unwrap();
     let mut admin = server.session("admin").await;
@@ -248,7 +224,7 @@ mod extended {
                 let case = format!("{mode} {arguments:?}");
                 let has_fences = arguments.contains(&"fencedlock");
                 copy.sql("drop schema if exists app; drop schema if exists fencedlock");
-                restore_into(&copy, "app", &dump(&original, arguments));
+                restore_into(&copy, "app", &original.dump(arguments));
                 assert_eq!(
                     copy.session("dev").await.code(INSERT).await,
                     1449,

@@ -8,7 +8,6 @@ use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use serde_json::json;
 
-const STALE_TICKET: u16 = 30004;
 const TICKET: &str = "call fencedlock.ticket('team/a')";
 
 fn keyed(server: &Server) -> MySql {

@@ -220,7 +220,7 @@ async fn the_poll_reports_changed_privileges_and_an_outage() {
         }
     };
     server.sql("alter user fencedlock account lock");
-    assert_eq!(first_poll().await, Ok(()));
+    assert_eq!(first_poll().await.map(drop), Ok(()));
     drop(server);
     assert!(first_poll().await.is_err());
 }

@@ -3,7 +3,6 @@
 use std::{
     path::Path,
     process::{Command, Stdio},
-    time::Instant,
 };
 
 use fencedlock_core::api::Reason;
@@ -149,21 +148,14 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
     );
 }
 
-/// The standbys that a proof reports.
-async fn standbys(backend: &MySql) -> Vec<String> {
-    let since = Instant::now();
-    examine(backend).await;
-    let (_, reading) = backend.replication_after(since).pop().unwrap();
-    reading
-        .replication
-        .standbys
-        .into_iter()
-        .map(|standby| standby.name)
-        .collect()
+/// Whether a proof finds a replica, for which the guard's routines are a side effect.
+async fn finds_replica(backend: &MySql) -> bool {
+    let notes = examine(backend).await.notes();
+    notes.iter().any(|note| note.contains("FilteredReplicas"))
 }
 
 #[tokio::test]
-async fn a_backup_of_the_binary_log_is_no_replica() {
+async fn only_mysql_tells_a_backup_of_the_binary_log_from_a_replica() {
     let server = Server::new();
     let backend = server.enforcing();
     activate(&backend, 1).await;
@@ -191,23 +183,11 @@ async fn a_backup_of_the_binary_log_is_no_replica() {
     let readers =
         "select count(*) from information_schema.processlist where command like 'Binlog Dump%'";
     eventually("the backup to connect", async || server.sql(readers) == "1").await;
-    assert_eq!(
-        (limits(&prove(&backend).await), standbys(&backend).await),
-        (vec![], vec![])
-    );
+    assert_eq!(limits(&prove(&backend).await), [""; 0]);
+    assert_eq!(finds_replica(&backend).await, is_mariadb());
 
-    // An operator that cannot tell counts it, and names what it lacks.
-    let (needed, scope) = if is_mariadb() {
-        ("REPLICATION MASTER ADMIN", "*.*")
-    } else {
-        ("select", "performance_schema.*")
-    };
-    server.sql(&format!("revoke {needed} on {scope} from fencedlock"));
-    let detail = examine(&backend).await.limits().remove(0).message;
-    assert!(
-        detail.contains("user root") && detail.contains("backups and change capture"),
-        "{detail}"
-    );
+    server.sql("revoke select on performance_schema.* from fencedlock");
+    assert!(finds_replica(&backend).await);
     backup.kill().unwrap();
     backup.wait().unwrap();
 }
@@ -267,13 +247,13 @@ fn follow_binary_log(server: &Server, library: &str) -> std::net::TcpStream {
 #[tokio::test]
 #[ignore = "needs MySQL: make test-mysql VARIANT=all"]
 async fn mysql_only_a_migration_tool_is_no_replica() {
-    for (library, expected) in [("go-mysql", 0), ("libmysql", 1)] {
+    for (library, expected) in [("go-mysql", false), ("libmysql", true)] {
         let server = Server::new();
         let backend = server.enforcing();
         activate(&backend, 1).await;
 
         let _reader = follow_binary_log(&server, library);
-        assert_eq!(standbys(&backend).await.len(), expected, "{library}");
+        assert_eq!(finds_replica(&backend).await, expected, "{library}");
     }
 }
 
@@ -300,19 +280,6 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
     ));
     let backend = primary.enforcing().accepting(&["FilteredReplicas"]);
     activate(&backend, 1).await;
-    eventually("the asynchronous replica to be reported", async || {
-        limits(&examine(&backend).await) == ["FailoverMayForget"]
-    })
-    .await;
-    let name = format!(
-        "server {}",
-        replica.sql(if is_mariadb() {
-            "select @@server_id"
-        } else {
-            "select @@server_uuid"
-        })
-    );
-    assert_eq!(standbys(&backend).await, [name]);
     let on_replica = replica.backend(&boundary("Observe", json!({})));
     eventually("the guard to be replicated", async || {
         on_replica
@@ -322,6 +289,8 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
     })
     .await;
 
+    assert_eq!(limits(&prove(&backend).await), [""; 0]);
+
     let (timeout, waits) = (
         format!("rpl_semi_sync_{source}_timeout"),
         format!("rpl_semi_sync_{source}_wait_no_{copy}"),
@@ -329,22 +298,12 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
     let safe = format!("set global {timeout} = 4294967295, {waits} = 1");
     primary.sql(&format!("{safe}, rpl_semi_sync_{source}_enabled = 1"));
     replica.sql("stop replica; start replica");
+    let acknowledging = format!("show global status like 'Rpl_semi_sync_{source}_clients'");
     eventually("the replica to acknowledge", async || {
-        limits(&examine(&backend).await).is_empty()
+        primary.sql(&acknowledging).ends_with('1')
     })
     .await;
     prove(&backend).await;
-    for setting in [format!("{timeout} = default"), format!("{waits} = 0")] {
-        primary.sql(&format!("set global {setting}"));
-        let report = examine(&backend).await;
-        assert_eq!(limits(&report), ["FailoverMayForget"], "{setting}");
-        let detail = &report.limits()[0].message;
-        assert!(
-            detail.contains(&timeout) && detail.contains(&waits),
-            "{detail}"
-        );
-        primary.sql(&safe);
-    }
 
     // Even an activation that changes nothing waits, because an earlier one may have been interrupted.
     replica.sql("stop replica");

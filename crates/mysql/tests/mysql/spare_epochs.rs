@@ -8,7 +8,6 @@ use fencedlock_test_servers::{BackendExt, mysql::*};
 use fencedlock_testkit::eventually;
 use futures::future::join_all;
 
-const STALE_TICKET: u16 = 30004;
 const FLOOR: u64 = 2_000_000;
 const COUNTER: &str = "fencedlock.fences f join fencedlock.guards g on g.id = f.guard";
 const OF_LOCK: &str = "g.key_lock = 'team/a'";

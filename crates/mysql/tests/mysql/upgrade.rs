@@ -3,7 +3,9 @@
 use std::{cell::Cell, fs};
 
 use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, Backend, Examination, ExamineError, ExamineRequest};
+use fencedlock_store::{
+    Activation, Backend, Examination, ExamineError, ExamineRequest, restore::GuardHistory,
+};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::{eventually, stored::versions};
 use serde_json::{Value, json};
@@ -36,7 +38,7 @@ impl Stored {
             "CONNECTION_ADMIN, SHOW_ROUTINE, XA_RECOVER_ADMIN"
         };
         server.sql(&text("mariadb-grants.sql").replace("CONNECTION ADMIN", terminate));
-        if !is_mariadb() && format == 4 {
+        if !is_mariadb() && format >= 4 {
             server.sql(&as_on_mysql(&server));
         }
         // Otherwise the key expires a year after it was recorded.
@@ -148,6 +150,59 @@ async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accep
         assert!(is_proven(&stored.examine_under_writes(&known()).await));
         assert!(stored.starts_no_snapshot().await, "format {format}");
     }
+}
+
+#[tokio::test]
+async fn a_guard_without_incarnations_has_the_failover_limit_until_it_is_upgraded() {
+    let mut stored = Stored::load(6).await;
+    stored
+        .server
+        .sql("create user admin identified by 'admin'; grant replication slave on *.* to admin");
+    let replica = Server::start(&[]);
+    replica.follow(&stored.server);
+    let is_connected = async || {
+        stored
+            .server
+            .sql("show processlist")
+            .contains("Binlog Dump")
+    };
+    eventually("the replica to connect", is_connected).await;
+
+    let report = stored.examine_under_writes(&known()).await;
+    assert_eq!(
+        limits(&report),
+        ["FailoverMayForget", "TicketOrderNotChecked"],
+        "{report:#?}"
+    );
+    assert!(
+        report
+            .notes()
+            .concat()
+            .contains("a failover can admit a former owner"),
+        "{report:#?}"
+    );
+
+    // A hold and a ticket span the upgrade.
+    let mut worker = stored.server.session("stock").await;
+    let ticket = worker.text("call fencedlock.ticket('default/stock')").await;
+    stored.backend = stored
+        .backend
+        .accepting(&["FilteredReplicas"])
+        .with_history(GuardHistory::Installed);
+    let report = stored.examine_under_writes(&known()).await;
+    assert!(is_proven(&report) && !report.voids_proof, "{report:#?}");
+    assert_eq!(limits(&report), ["TicketOrderNotChecked"]);
+    worker
+        .text(&format!(
+            "call fencedlock.take_key('default/stock', {ticket}, 'other')"
+        ))
+        .await;
+    assert_eq!(stored.current.code(WRITE).await, OK);
+
+    let claim = stored.current.text("select @fencedlock_claim").await;
+    stored.server.restart(&[]);
+    let mut spanning = stored.server.claiming("stock", &claim).await;
+    assert_eq!(spanning.code(WRITE).await, NOT_OWNER);
 }
 
 #[tokio::test]

@@ -1,0 +1,21 @@
+begin
+  declare state varchar(8) default 'unknown';
+  declare continue handler for not found begin end;
+  set transaction isolation level read committed;
+  begin
+    declare exit handler for sqlexception begin
+      rollback;
+      resignal;
+    end;
+    start transaction;
+    select case when of_claim = concat(of_lock, '=mode') then
+                  case when locate('"isObserving":true', g.record) > 0 then 'observed' when right(g.boundary, 10) = '_for_tests' then 'testing' else 'enforced' end
+                when k.id is null then 'lost'
+                when locate('"admitsUnclaimed":true', g.record) > 0 then 'optional'
+                else 'required' end into state
+      from fencedlock.guards g left join fencedlock.key_fences k on k.id = @slot@ and k.guard = g.id and k.claim = of_claim
+     where g.key_lock = of_lock and not g.is_removed and locate('=0@', of_claim) = 0 and concat(@@global.read_only) in ('0', 'OFF') limit 1;
+    commit;
+  end;
+  select state;
+end
