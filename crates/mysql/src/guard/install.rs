@@ -108,12 +108,15 @@ async fn install_locked(
     let row = prepare_rows(context, session, &installed).await?;
     let keeps_procedures = keeps_earlier_procedures(context, session, &installed, scope).await?;
     let is_bound = bind_claims(template, session, &installed, &row, keeps_procedures).await?;
-    let mut record = begin_record(context, session, &installed, &row, is_bound).await?;
+    let mut record = begin_record(context, session, &installed, &row).await?;
 
     if template.has_keys {
         create_procedures(context, session, &installed, definer, keeps_procedures).await?;
         enable_keys(context, session, &installed, &row).await?;
     }
+    let before = record.clone();
+    record.has_incarnation = is_bound;
+    save(session, template, &before, &record).await?;
 
     // A proof moves the fence only if a new trigger or a removal would otherwise refuse the owner.
     let outcome = match owner
@@ -294,7 +297,6 @@ async fn begin_record(
     session: &mut Session,
     installed: &Installed,
     row: &GuardRow,
-    is_bound: bool,
 ) -> Result<Record> {
     let template = &context.template;
     let mut record = Record {
@@ -306,9 +308,6 @@ async fn begin_record(
         admits_unclaimed: row.record.admits_unclaimed && template.admits_unclaimed(),
         server: server_process(session).await?,
         is_opened_copy: false,
-        // With keys, it also stands for the procedures, which are created next.
-        has_incarnation: is_bound
-            && (!template.has_keys || installed.procedures.len() == PROCEDURES.len()),
         ..row.record.clone()
     };
     record.schemas.extend(

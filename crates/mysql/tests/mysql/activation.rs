@@ -180,7 +180,7 @@ async fn activation_waits_for_a_prepared_transaction() {
         server.sql("xa commit 'late'; select count(*) from app.t"),
         "2"
     );
-    assert_eq!(activate(&backend, 2).await, Activation::Unchanged);
+    assert_eq!(activate(&backend, 2).await, Activation::Activated);
     assert_eq!(
         next.code(INSERT).await,
         NOT_OWNER,

@@ -81,7 +81,7 @@ async fn no_update_is_lost_at_any_isolation_level() {
     };
     for (original, defect) in [
         (KEY_LOCK, " limit 1"),
-        ("k.claim <=> of_claim) into", "true) into"),
+        ("k.claim <=> of_claim), ", "true), "),
     ] {
         let report = server
             .checking("Enforce")

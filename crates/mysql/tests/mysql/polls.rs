@@ -35,10 +35,6 @@ fn changes() -> Vec<(&'static str, Examines)> {
             Nothing,
         ),
         (
-            "alter table app.t add constraint plain foreign key (n) references other.middle (id)",
-            Nothing,
-        ),
-        (
             "alter table app.t add constraint down foreign key (n) references other.middle (id) on delete set null",
             One,
         ),
@@ -109,6 +105,7 @@ async fn every_input_of_the_audit_is_followed() {
         "alter table app.t add n int; grant execute on app.* to worker; create role cleaner; \
          create schema other; create table other.middle (id int primary key); create procedure other.clean() do 0; \
          create schema far; create table far.top (id int primary key); \
+         alter table app.t add constraint plain foreign key (n) references other.middle (id); \
          create schema side; create table side.t (id int); create user job; grant insert on side.* to job",
     );
     let mut declared = boundary(

@@ -200,11 +200,9 @@ async fn the_poll_reports_changed_privileges_and_an_outage() {
         server.sql(&change);
         let poll = tokio::spawn(follow.unwrap());
         assert_eq!(received.recv().await, Some("answer"));
-        assert_eq!(
-            received.try_recv().ok(),
-            (change != "do 0").then_some("change"),
-            "{change}"
-        );
+        // A second round follows the first at once.
+        let next = if change == "do 0" { "answer" } else { "change" };
+        assert_eq!(received.recv().await, Some(next), "{change}");
         poll.abort();
     }
 

@@ -405,7 +405,7 @@ async fn epochs_repeat_if_the_counter_omits_the_spare_ones() {
 }
 
 #[tokio::test]
-async fn an_upgrade_keeps_the_released_takes_and_a_missing_table_alters_only_the_current_ones() {
+async fn an_upgrade_replaces_the_takes_of_format_5_and_a_missing_table_alters_only_later_ones() {
     const TAKES: &str = "select routine_name, created, routine_definition from information_schema.routines where \
                          routine_name like 'take%' order by 1";
     let server = Server::new();
@@ -430,13 +430,7 @@ async fn an_upgrade_keeps_the_released_takes_and_a_missing_table_alters_only_the
              fencedlock_guard procedure {name}(of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4) {body}$$"
         ));
     }
-    let before = server.sql(TAKES);
     let report = examine(&backend).await;
     assert!(is_proven(&report) && !report.voids_proof, "{report:#?}");
-    assert_eq!(server.sql(TAKES), before);
-
-    // The step of docs/upgrade.md.
-    server.sql("drop procedure fencedlock.take_key; drop procedure fencedlock.take_checked");
-    restore(&backend).await;
     assert!(server.sql(TAKES).contains("spare_epochs"));
 }
