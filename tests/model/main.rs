@@ -21,9 +21,9 @@
 
 mod checked;
 mod enrolment;
-mod failover;
 mod handover;
 mod hold;
+mod incarnations;
 mod opening;
 mod spare_epochs;
 mod taken;
