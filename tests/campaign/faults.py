@@ -119,7 +119,7 @@ class Faults:
 
     def try_predecessors(self, lock: str) -> None:
         """Writes as the last few former owners of a lock."""
-        self.try_former(lock, self._world.observer.granted[lock][-4:-1])
+        self.try_former(lock, self._world.owners(lock)[-4:-1])
 
     def _carry_out(self, step: Step) -> None:
         world = self._world

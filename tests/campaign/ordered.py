@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from campaign import etcd
 from campaign.kube import Object
 from campaign.schedule import ORDERED_LOCK
 
+KEY = etcd.key("/campaign/lock")
 WORKER_ROLE = "ordered_worker"
 WEB_ROLE = "ordered_web"
 TABLE = f"writes_{ORDERED_LOCK}"
@@ -22,6 +24,11 @@ WEB_WRITE = f"insert into {TABLE} (n, claim) values (nextval('web_rows'), '')"
 """The web tier's rows have negative numbers, which the checker does not read."""
 
 LOCK_SPEC: Object = {"coordinator": {"external": {"system": "etcd", "token": "Ordered"}}}
+
+
+def token(url: str) -> int | None:
+    """The fencing token of the worker that holds the lock in etcd, if any does."""
+    return next((int(key["create_revision"]) for key in etcd.call(url, "kv/range", key=KEY).get("kvs", [])), None)
 
 
 def boundary_spec(connection: Object) -> Object:

@@ -5,22 +5,18 @@ SIGUSR1 makes it revoke the etcd lease of a live owner, as if that had expired.
 
 from __future__ import annotations
 
-import base64
-import http.client
 import json
 import sys
 import threading
 import time
 from contextlib import closing, suppress
-from typing import Any
-from urllib.parse import urlsplit
 
-from campaign.kube import Object, Unreachable
-from campaign.ordered import WORKER_ROLE
+from campaign import etcd
+from campaign.kube import Object
+from campaign.ordered import KEY, WORKER_ROLE
 from campaign.worker import Worker
 from campaign.writers import Failed, Owner, Postgres, Stale, connect
 
-KEY = base64.b64encode(b"/campaign/lock").decode()
 TTL_SECONDS = 4
 STALL_SECONDS = 1.5
 
@@ -85,17 +81,7 @@ class OrderedWorker(Worker):
                 writer.write(0)
 
     def _etcd(self, method: str, **request: object) -> Object:
-        try:
-            with closing(http.client.HTTPConnection(urlsplit(self.servers.etcd).netloc, timeout=5)) as connection:
-                connection.request("POST", f"/v3/{method}", json.dumps(request))
-                response = connection.getresponse()
-                text = response.read()
-        except (OSError, http.client.HTTPException) as error:
-            raise Unreachable(str(error)) from error
-        if response.status != 200:
-            raise Unreachable(f"{response.status}: {text[:200]!r}")
-        answer: dict[str, Any] = json.loads(text.splitlines()[0])
-        return answer
+        return etcd.call(self.servers.etcd, method, **request)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterable
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import asdict, dataclass
 from functools import partial
 from hashlib import sha256
@@ -56,7 +56,7 @@ from campaign.schedule import (
     WORKERS,
 )
 from campaign.way import Way
-from campaign.writers import BOUNDARIES, Failed, Servers, Stale, connect, tables
+from campaign.writers import BOUNDARIES, Failed, Postgres, Servers, Stale, connect, tables
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -453,7 +453,7 @@ class World:
                 # Whatever was restored, whoever had an earlier epoch has to be refused from now on.
                 self.observer.mark("mark", lock, epoch, None)
                 if lock != CONTROLLER_LOCK:
-                    self.faults.try_former(lock, [owner for owner in self.observer.granted[lock][-30:] if owner[0] < epoch])
+                    self.faults.try_former(lock, [owner for owner in self.owners(lock)[-30:] if owner[0] < epoch])
             self.history.add("recovered")
         self.start_workers()
 
@@ -528,11 +528,8 @@ class World:
         def served() -> bool:
             self.replace_workers()
             for (lock, boundary), before in list(waits.items()):
-                grant = self.observer.locks[lock].get("grant") or {}
-                if grant.get("state") != "Active":
-                    continue
                 last = self.last(boundary)
-                if last[0] > before and last[1:] == (grant["epoch"], grant["holder"]):
+                if last[0] > before and self.is_owner(lock, *last[1:]):
                     del waits[lock, boundary]
                     self.history.add("served", lock=lock, boundary=boundary)
             return not waits
@@ -547,6 +544,25 @@ class World:
             tier.await_progress()
         self.record_busiest_status()
         self.run_requested_commands()
+
+    def is_owner(self, lock: str, epoch: int, holder: str) -> bool:
+        """Whether a claim is that of the lock's present owner. A status shows the ordered lock's owner only as of the last proof, so etcd is asked."""
+        if lock != ORDERED_LOCK:
+            grant = self.observer.locks[lock].get("grant") or {}
+            return (grant.get("state"), grant.get("epoch"), grant.get("holder")) == ("Active", epoch, holder)
+
+        with suppress(Failed, Unreachable), closing(Postgres(self.servers.reader, lock, None)) as database:
+            return epoch - database.floor() == ordered.token(self.servers.etcd)
+        return False
+
+    def owners(self, lock: str) -> list[tuple[int, str]]:
+        """The epoch and the holder of each owner so far, in their order. Those of the ordered lock are known by their writes."""
+        if lock != ORDERED_LOCK:
+            return list(self.observer.granted[lock])
+
+        with suppress(Failed), closing(connect(self.boundaries[lock][0], self.servers, None)) as reader:
+            return sorted({(epoch, holder) for _, _, epoch, holder in reader.runs()})
+        return []
 
     def record_busiest_status(self) -> int:
         """Records and returns the most writes to one status within ten seconds, since the last call."""

@@ -182,7 +182,7 @@ class Postgres:
 
     def runs(self) -> list[Run]:
         islands = f"select claim, n, n - row_number() over (partition by claim order by n) as island from writes_{self._lock} where n > 0"
-        rows = self._database.execute(f"select min(n), max(n), claim from ({islands}) i group by claim, island order by 1".encode())
+        rows = self._query(f"select min(n), max(n), claim from ({islands}) i group by claim, island order by 1")
         return [(first, last, *parse(claim)) for first, last, claim in rows]
 
     def close(self) -> None:
