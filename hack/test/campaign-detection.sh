@@ -7,11 +7,13 @@ campaign=(hack/test/campaign.sh "$@")
 detects() { hack/test/detects.sh "$1" "$2" "${campaign[@]}" "${@:3}"; }
 
 detects snapshot-not-compared 'f:update-lost i:update-lost' --locks f,i --faults steal --steps 6
-detects timeout-taken-for-infinite 'i:false-green i:epoch-repeated' --locks i --faults forget-mysql --steps 1
-detects replicas-overlooked i:false-green --locks i --faults promote-lost-replica --steps 1
 
 detects fence-not-writable d:still-admitted --locks d --faults foreign-holder --steps 1
 detects restart-not-reported d:kept-out --locks d --faults restart-unseen --steps 1
 detects exit-looks-orderly d:false-green --locks d --faults lose-network,delete-cut-off --steps 2
 
-detects promotion-overlooked e:promotion-unnoticed --locks a,e --faults promote-cascade --steps 1
+detects incarnation-not-compared 'a:false-green e:stale-write g:false-green j:false-green' --locks a,e,g,j --faults promote-cascade-unseen --steps 1
+detects mysql-process-not-compared 'f:false-green k:false-green' --locks f,k --faults snapshot-mysql-unseen --steps 1
+detects earlier-epochs-admitted e:stale-write --locks e --faults dump-postgres-unseen --steps 1
+detects ticket-not-masked e:superseded --locks e --faults reuse-timeline-unseen --steps 1
+detects recover-during-load a:restore-broken --locks a --faults dump-postgres --steps 1

@@ -6,8 +6,7 @@ cd "$(dirname "$0")/../.."
 routine=(hack/test/campaign.sh --routine "$@")
 detects() { hack/test/detects.sh "$1" "$2" "${routine[@]}" "${@:3}"; }
 
-detects restart-taken-for-restore 'a:FailoverRecovered e:RecoveryRequired' --locks a,e --operations restart-postgres --steps 1
-detects standbys-hidden a:verdict-lost --locks a --operations add-standby --steps 1
+detects recover-after-restart e:hold-disturbed --locks e --operations restart-postgres --steps 1
 detects holder-renamed d:NotAPod --locks d --operations reset-connections --steps 1
 detects claims-expected-from-idle-job e:NoClaimSeen --locks e --operations idle-jobs --steps 1
 detects neighbour-binds-any-role d:BypassFound --locks d --operations toggle-neighbour --steps 1

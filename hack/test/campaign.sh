@@ -5,6 +5,7 @@ cd "$(dirname "$0")/../.."
 
 hack/setup/deps.sh campaign
 case " $* " in *" --all "* | *" --locks"* | *[\ =]mysql-*) hack/setup/deps.sh campaign-mysql ;; esac
+case " $* " in *reuse-timeline*) hack/setup/deps.sh campaign-routine ;; esac
 if [[ " $* " = *" --routine "* ]]; then
   hack/setup/deps.sh campaign-routine campaign-mysql
   CAMPAIGN_PROMETHEUS=$(hack/setup/prometheus.sh prometheus) && export CAMPAIGN_PROMETHEUS

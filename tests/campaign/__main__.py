@@ -19,7 +19,22 @@ from campaign.history import Event, History, read
 from campaign.report import figures, tell
 from campaign.routine import Routine
 from campaign.routine_checker import check_routine
-from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, CONTROLLER_LOCK, EXTRA_FAULTS, FAULTS, LOCKS, NEEDS, OPERATIONS, OWNERS, SLOW_FAULTS, routine_schedule, schedule
+from campaign.schedule import (
+    ALL_LOCKS,
+    CHECKED_LOCKS,
+    CONTROLLER_LOCK,
+    EXTRA_FAULTS,
+    FAULTS,
+    LOCKS,
+    NEEDS,
+    OPERATIONS,
+    OWNERS,
+    PATRONI_FAULTS,
+    ROLLBACKS,
+    SLOW_FAULTS,
+    routine_schedule,
+    schedule,
+)
 from campaign.world import ROOT, Release, World
 
 CALM = 50
@@ -94,7 +109,8 @@ def inject_faults(world: World, arguments: argparse.Namespace) -> None:
         world.faults.inject(step)
         time.sleep(step.pause)
         # The next takeover would hide an owner whom a slow fault has left blocked.
-        if step.number % CALM == 0 or step.number == arguments.steps or step.extra in SLOW_FAULTS or arguments.defect and step.number % 25 == 0:
+        is_slow = step.extra in (*SLOW_FAULTS, *ROLLBACKS, *PATRONI_FAULTS)
+        if step.number % CALM == 0 or step.number == arguments.steps or is_slow or arguments.defect and step.number % 25 == 0:
             world.calm()
             if arguments.defect and not arguments.expect:
                 world.write_down()
@@ -124,6 +140,9 @@ def run(arguments: argparse.Namespace) -> int:
     for fault in arguments.faults:
         if not set(NEEDS.get(fault, locks)) & set(locks):
             raise SystemExit(f"the fault {fault} needs lock {' or '.join(NEEDS[fault])}: add it to --locks")
+    has_patroni = not set(PATRONI_FAULTS).isdisjoint(arguments.faults)
+    if has_patroni and (others := set(arguments.faults) - {*PATRONI_FAULTS, *OWNERS}):
+        raise SystemExit(f"the fault {others.pop()} cannot be injected under Patroni: run it without reuse-timeline")
     present = Release(arguments.binary, ROOT / "charts/fencedlock")
     # The path of the dynamic loader is among the program headers, at the start of the file.
     if not arguments.routine and "jump-clock" in (arguments.faults or FAULTS) and b"/ld-" not in present.program.read_bytes()[:4096]:
@@ -139,7 +158,7 @@ def run(arguments: argparse.Namespace) -> int:
     threading.excepthook = lambda failure: history.add_failure("", failure.exc_value)
     world = World(logs, present, history, arguments.defect, arguments.upgrade_from, locks, arguments.routine)
     try:
-        world.begin(has_web=arguments.all or arguments.routine or arguments.defect == "web-named-like-owner")
+        world.begin(has_web=arguments.all or arguments.routine or arguments.defect == "web-named-like-owner", has_patroni=has_patroni or arguments.routine)
         (run_operations if arguments.routine else inject_faults)(world, arguments)
         if not arguments.expect:
             world.settle()
@@ -171,7 +190,7 @@ def main() -> int:
     scope.add_argument("--routine", action="store_true", help="run routine operations instead of faults, with every lock")
     one.add_argument("--operations", type=partial(names, OPERATIONS), default=(), help="with --routine, run only these operations, in turn")
     one.add_argument("--locks", type=partial(names, ALL_LOCKS + CHECKED_LOCKS), default=(), help="run only these locks, such as d,i")
-    faults = [fault for fault in (*FAULTS, *EXTRA_FAULTS, *SLOW_FAULTS) if fault]
+    faults = [fault for fault in FAULTS | EXTRA_FAULTS | SLOW_FAULTS | dict.fromkeys(PATRONI_FAULTS) if fault]
     one.add_argument("--faults", type=partial(names, faults), default=(), help="inject only these faults, in turn")
     one.add_argument("--expect", nargs="+", default=(), metavar="LOCK:RULE", help="pass only if each of these is found")
     one.add_argument("--logs", type=Path, help="a folder for the history and the logs")

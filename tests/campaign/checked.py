@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any
 
 from campaign import manifests, mysql
-from campaign.checked_worker import REPORTS, TABLE, WORKER, Client, PostgresSession
+from campaign.checked_worker import REPORTS, SPARE, TABLE, WORKER, Client, PostgresSession
 from campaign.checker import PATIENCE
 from campaign.kube import NAMESPACE, Object
 from campaign.process import Process, Timeout, until
@@ -102,12 +102,31 @@ class CheckedLock:
         except Timeout:
             self._world.history.add("end", waits=[self._lock])
 
-    def try_restored_claims(self) -> None:
-        """After a completed recovery, writes with the last claim of each report."""
+    def _client(self) -> closing[Client]:
         world = self._world
+        return closing(Client(self._lock, world.observer.life, world.servers, world.history))
+
+    def ticket(self) -> int:
+        """Reads a ticket."""
+        with self._client() as client:
+            return client.ticket()
+
+    def take_spare(self, ticket: int) -> str:
+        """Takes the spare key, and returns the claim."""
+        with self._client() as client:
+            return client.take(SPARE, ticket)
+
+    def write_spare(self, claim: str) -> None:
+        """Writes under the spare key's claim."""
+        with self._client() as client:
+            client.enter(claim)
+            client.write(claim, SPARE, None)
+
+    def try_restored_claims(self) -> None:
+        """Writes with the last claim of each report that workers take. All of them must be void."""
         for report in range(REPORTS):
             for epoch, claim in self._query(f"select epoch, claim from {TABLE} where report = {report} order by epoch desc limit 1"):
-                with closing(Client(self._lock, world.observer.life, world.servers, world.history)) as client:
+                with self._client() as client:
                     client.mark("checked-recovery", report, epoch + 1)
                     try:
                         client.enter(claim)

@@ -25,6 +25,8 @@ from campaign.writers import Failed, MySqlSession, Servers, Stale, parse
 WORKER = "checked_worker"
 TABLE = "checked.totals"
 REPORTS = 2
+SPARE = REPORTS
+"""The report that only the harness takes."""
 ISOLATION_LEVELS = ("read committed", "repeatable read", "serializable")
 PAUSE_SECONDS = 0.15
 """The longest pause between two statements that race with the other worker. It also leaves the CPU to the servers."""
@@ -73,23 +75,26 @@ class Client:
     def _call(self, routine: str, *arguments: object) -> list[tuple[Any, ...]]:
         return self.session.query(f"{'select' if self._is_postgres else 'call'} fencedlock.{routine}({', '.join(['%s'] * len(arguments))})", *arguments)
 
-    def _take(self, routine: str, report: int) -> str:
-        name = f"{NAMESPACE}/{self._lock}"
-        claim = str(self._call(routine, name, self._call("ticket", name)[0][0], str(report))[0][0])
+    def ticket(self) -> int:
+        """Reads a ticket."""
+        return int(self._call("ticket", f"{NAMESPACE}/{self._lock}")[0][0])
+
+    def _take(self, routine: str, report: int, ticket: int) -> str:
+        claim = str(self._call(routine, f"{NAMESPACE}/{self._lock}", ticket, str(report))[0][0])
         if routine == "take_key" or not claim.endswith("-checked"):
             self.record("unchecked-take", routine=routine, claim=claim)
         return claim
 
-    def take(self, report: int) -> str:
+    def take(self, report: int, ticket: int) -> str:
         """Takes a report's fence, and returns the claim."""
-        claim = self._take("take_checked", report)
+        claim = self._take("take_checked", report, ticket)
         self.mark("checked-take", report, parse(claim)[0])
         return claim
 
     def take_unchecked(self, report: int) -> None:
         """Calls `take_key`, which must fail."""
         try:
-            self._take("take_key", report)
+            self._take("take_key", report, self.ticket())
         except Failed as error:
             if error.args[0] not in WRONG_CALL:
                 raise
@@ -155,7 +160,7 @@ class Worker:
     def _job(self, client: Client) -> bool:
         """Returns False if it has abandoned the connection."""
         report = self._hung[1] if self._hung else self._dice.randrange(REPORTS)
-        claim = client.take(report)
+        claim = client.take(report, client.ticket())
         self._claims.append((claim, report))
         if self._hung:
             self._hung[0].close()

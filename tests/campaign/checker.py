@@ -13,8 +13,9 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
 - `key-log` is a table to which each take and write of the keyed lock adds an entry just before it commits. A take must wait for its key's open writes, so a correct guard orders
   their entries too. A restore or a failover rolls the log back together with the fences, so the takes that it loses do not count against a former owner.
 - `updated` says: an owner with an active grant read the highest number, and wrote in the same transaction. A former owner's write between the two numbers was hidden from that read.
-- `took` and `wrote` are acknowledged takes and writes of the replicated lock, with the primary that answered. A failover may forget them only if the lock was not Enforced when
-  that primary lost its replica, because a warning after that moment comes too late, nor when that replica was `promoted`.
+- `took` and `wrote` are acknowledged takes and writes of the replicated lock, with the primary that answered. A failover excuses nothing.
+- `restored` begins a new life of the servers. If it `is_unaided`, nobody runs a command, and former owners write at once. Until `recovered`, only two things are excused: a late take of
+  the ordered lock, under which the harness writes only afterwards, and an epoch of a key that another start from the same copy has issued.
 - `checked-take` says: a take was acknowledged, and *then* its worker counted the committed rows of that report with a lower epoch. If `checked-rows`, the table at the end of that life, has more,
   a former owner committed after the take. `checked-recovery` is the same count after `fencedlock recover`. A failover can only lower the final count.
 - `taken-over` says: a process saw the grant of epoch N, in any state, and injects no fault until the next step or calm.
@@ -34,7 +35,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from campaign.history import Event
-from campaign.schedule import CHECKED_LOCKS, CONDITIONAL_LOCK, CONTROLLER_LOCK, KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK
+from campaign.schedule import CHECKED_LOCKS, CONDITIONAL_LOCK, CONTROLLER_LOCK, KEYED_LOCK, ORDERED_LOCK, PATRONI_FAULTS, REPLICATED_LOCK
 
 PATIENCE = 60.0
 """For how many seconds after the last fault a rightful owner may be kept out."""
@@ -63,7 +64,7 @@ ENOUGH = 100
 GROWTH = 1.3
 """By how much an operator may be larger in the last third of its life than in the first."""
 
-LOSES = ("fail-over", "forget", "depose-primary")
+LOSES = ("fail-over", "forget", "depose-primary", *PATRONI_FAULTS)
 """Faults after which a server may lack writes that could be read, and that nobody had acknowledged."""
 
 RESETS_COUNTER = (*LOSES, "crash-postgres", "full-disk", "delete-boundary")
@@ -86,7 +87,7 @@ class Finding:
 def check(events: list[Event]) -> list[Finding]:
     """Every finding, by the order of the rules."""
     rules: tuple[Callable[[list[Event]], list[Finding]], ...] = (broken, untried, accused, stale, order, undrained, slow_writes, premature, unknown, epochs, repeated_takes, kept_out)
-    rules += (still_admitted, lost, lost_updates, old_snapshots, operations, keys, lost_takes, replicated_takes, promotions, shared_table, false_alarms, false_rollbacks, miscounted, restless, grown)
+    rules += (still_admitted, lost, lost_updates, old_snapshots, operations, keys, lost_takes, replicated_takes, rollbacks, shared_table, false_alarms, false_rollbacks, miscounted, restless, grown)
     rules += (checked_tables, checked_takes, checked_verdicts)
     return [finding for rule in rules for finding in rule(events)]
 
@@ -484,32 +485,22 @@ def lost_takes(events: list[Event]) -> list[Finding]:
 def replicated_takes(events: list[Event]) -> list[Finding]:
     """The replicated lock issued an epoch twice, or admitted a former owner after an acknowledged take. Reports the first violation of each kind."""
     found: dict[str, Finding] = {}
-    losses: dict[int, set[object]] = {}
-    for at, event in enumerate(events):
-        if event["what"] in ("replica-lost", "promoted"):
-            losses.setdefault(event["server"], set()).update(_verdicts(events, REPLICATED_LOCK, at, at))
-
-    def binds(take: Event, later: Event) -> bool:
-        return take["server"] == later["server"] or take["server"] < later["server"] and "Enforced" in losses.get(take["server"], {"Enforced"})
-
-    by_epoch: dict[int, list[Event]] = defaultdict(list)
+    takes: dict[int, Event] = {}
     by_report: dict[int, list[Event]] = defaultdict(list)
     for take in _of(events, "took"):
-        for earlier in by_epoch[take["epoch"]]:
-            if binds(earlier, take) or binds(take, earlier):
-                says = f"epoch {take['epoch']} was issued by server {earlier['server']} and by server {take['server']}"
-                found.setdefault("epoch-repeated", Finding("epoch-repeated", REPLICATED_LOCK, says, [earlier, take]))
-        by_epoch[take["epoch"]].append(take)
+        if (earlier := takes.setdefault(take["epoch"], take)) is not take:
+            says = f"epoch {take['epoch']} was issued by server {earlier['server']} and by server {take['server']}"
+            found.setdefault("epoch-repeated", Finding("epoch-repeated", REPLICATED_LOCK, says, [earlier, take]))
         by_report[take["report"]].append(take)
+
     for write in _of(events, "wrote"):
-        # A promoted server may issue lower epochs than a forgotten take had, and their owners are not former ones.
-        own = max((take["server"] for take in by_epoch[write["epoch"]] if take["report"] == write["report"] and take["server"] <= write["server"]), default=0)
+        says = f"server {write['server']} accepted a write of report {write['report']} under epoch {write['epoch']}"
+        own = [take for take in by_report[write["report"]] if take["epoch"] == write["epoch"]]
+        if own and all(take["server"] != write["server"] for take in own):
+            found.setdefault("stale-write", Finding("stale-write", REPLICATED_LOCK, f"{says}, which server {own[0]['server']} had issued", [own[0], write]))
         for take in by_report[write["report"]]:
-            if (take["server"], take["epoch"]) > (own, write["epoch"]) and take["at"] < write["sent"] and binds(take, write):
-                rule = "stale-write" if take["server"] == write["server"] else "false-green"
-                says = f"server {write['server']} accepted a write of report {write['report']} under epoch {write['epoch']}, after epoch {take['epoch']} had taken it"
-                says += f", and the lock was Enforced while server {take['server']} was without its replica" if rule == "false-green" else ""
-                found.setdefault(rule, Finding(rule, REPLICATED_LOCK, says, [take, write]))
+            if take["server"] == write["server"] and take["epoch"] > write["epoch"] and take["at"] < write["sent"]:
+                found.setdefault("stale-write", Finding("stale-write", REPLICATED_LOCK, f"{says}, after epoch {take['epoch']} had taken it", [take, write]))
     return list(found.values())
 
 
@@ -553,9 +544,14 @@ def checked_takes(events: list[Event]) -> list[Finding]:
     """A lock with checked transactions issued an epoch twice, or no former owner tested it."""
     found: dict[str, Finding] = {}
     takes: dict[tuple[str, int], Event] = {}
-    for take in _of(events, "checked-take"):
-        if (earlier := takes.setdefault((take["lock"], take["epoch"]), take)) is not take:
-            found.setdefault(take["lock"], Finding("epoch-repeated", take["lock"], f"epoch {take['epoch']} was issued twice", [earlier, take]))
+    may_repeat = False
+    for event in events:
+        if event["what"] in ("restored", "recovered"):
+            may_repeat = event.get("is_unaided", False)
+        elif event["what"] == "checked-take":
+            earlier = takes.setdefault((event["lock"], event["epoch"]), event)
+            if earlier is not event and not (may_repeat and earlier["life"] < event["life"]):
+                found.setdefault(event["lock"], Finding("epoch-repeated", event["lock"], f"epoch {event['epoch']} was issued twice", [earlier, event]))
     untested = {event["lock"] for event in _of(events, "checked-rows")} - {event["lock"] for event in _of(events, "checked-refused") if event["is_former_owner"]}
     is_long = len(_of(events, "step")) >= ENOUGH
     return [*found.values(), *(Finding("untried", lock, "no former owner of a key was refused") for lock in sorted(untested) if is_long)]
@@ -574,20 +570,19 @@ def checked_verdicts(events: list[Event]) -> list[Finding]:
     return list(found.values())
 
 
-def promotions(events: list[Event]) -> list[Finding]:
-    """A promotion lost commits, and the operator did not recover the lock. Or a boundary asked for a recovery before any failover or restore."""
-    found = [
-        Finding("promotion-unnoticed", event["lock"], f"the lock was {event['verdict']} after a promotion that lost commits", [event])
-        for event in _of(events, "promotion-unnoticed")
-    ]
-    found += [Finding("stale-write", event["lock"], f"{event['claim']} could write after the operator's recovery", [event]) for event in _of(events, "voided-claim-admitted")]
-    for event in events:
-        if event["what"] in ("restored", "promoted") or event["what"] == "step" and not {event.get("fault"), event.get("extra")}.isdisjoint(LOSES):
-            break
-        if event["what"] == "boundary" and event["reason"] == "RecoveryRequired":
-            says = f"{event['boundary']} asked for a recovery, and no server had failed over"
-            return [*found, Finding("false-alarm", event["boundary"].partition("-")[2], says, [event])]
-    return found
+def rollbacks(events: list[Event]) -> list[Finding]:
+    """What the harness saw itself after a restart, a restore or a promotion. Or a boundary asked for a command that it should not need."""
+    rules = {
+        "load-failed": ("restore-broken", "the load of a dump reported: {why}"),
+        "restore-unnoticed": ("restore-unnoticed", "the lock was {verdict}, and the operator neither waited for the restore nor recovered from it"),
+        "voided-claim-admitted": ("stale-write", "the take of {claim} was repeated in another incarnation"),
+        "old-ticket-accepted": ("superseded", "a ticket of another incarnation took a key as {claim}"),
+        "hold-disturbed": ("hold-disturbed", "{claim} was still the owner, and was refused: {why}"),
+    }
+    found = [Finding(rules[event["what"]][0], event["lock"], rules[event["what"]][1].format(**event), [event]) for event in events if event["what"] in rules]
+
+    asking = [event for event in _of(events, "boundary") if event["reason"] == "RecoveryRequired"]
+    return found + [Finding("false-alarm", event["boundary"].partition("-")[2], f"{event['boundary']} asked for `fencedlock recover`", [event]) for event in asking[:1]]
 
 
 def shared_table(events: list[Event]) -> list[Finding]:
@@ -625,9 +620,9 @@ def false_rollbacks(events: list[Event]) -> list[Finding]:
             break
         if event["what"] == "step":
             faults |= {event.get("fault"), event.get("extra")}
-        elif event["what"] == "announced" and event["reason"] == "FenceRolledBack":
+        elif event["what"] == "announced" and event["reason"] in ("FenceRolledBack", "FailoverRecovered"):
             if faults.isdisjoint(ROLLS_BACK.get(event["boundary"].partition("-")[0], ())):
-                says = f"an Event reported FenceRolledBack for {event['boundary']}, whose server had lost nothing"
+                says = f"an Event reported {event['reason']} for {event['boundary']}, whose server had lost nothing"
                 found.setdefault(event["boundary"], Finding("false-alarm", event["lock"], says, [event]))
     return list(found.values())
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import psycopg
 
 from campaign.disk import Disk, replace_folder
+from campaign.dump import Dump
 from campaign.process import Process, port, until
 from campaign.schedule import LOCKS
 from campaign.writers import tables
@@ -22,7 +23,7 @@ OPERATOR_PASSWORD = "op"
 ROLES = f"""
 create role ledger_owner; create role ledger_app login; create role fencedlock login password '{OPERATOR_PASSWORD}';
 grant create on database postgres to fencedlock;
-grant ledger_owner, ledger_app, pg_signal_backend to fencedlock;
+grant ledger_owner, ledger_app, pg_signal_backend, pg_read_all_stats to fencedlock;
 """
 
 
@@ -148,9 +149,11 @@ class Database:
         shutil.rmtree(self._copy, ignore_errors=True)
         self._back_up(self._copy)
 
-    def dump(self) -> None:
-        """Makes a logical backup, and discards it."""
-        self._run("pg_dump", "--host=127.0.0.1", f"--port={self.ports[self._primary]}", "--username=postgres", "--no-sync", "--file=/dev/null", "postgres")
+    def dump(self) -> Dump:
+        """Makes a logical backup."""
+        server = ["--host=127.0.0.1", f"--port={self.ports[self._primary]}", "--username=postgres", "postgres"]
+        script = subprocess.run([str(self._bin / "pg_dump"), "--clean", "--if-exists", *server], check=True, text=True, stdout=subprocess.PIPE).stdout
+        return Dump(script, "\nCOPY public.", [str(self._bin / "psql"), "--no-psqlrc", "--quiet", *server])
 
     def keep_cascading_standby(self) -> None:
         """Starts a third server that replicates from the standby, and shuts it down once it streams."""

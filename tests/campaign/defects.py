@@ -27,7 +27,7 @@ PROGRAM: dict[str, Patches] = {
     "trigger-sought-anywhere": [("t.tgrelid = g.oid and t.tgname", "t.tgname")],
     "token-not-compared": [("if next < reached or", "if false or")],
     "other-writers-checked": [("<>) all (@shared_with@", ">=) all (@shared_with@"), ("and (@is_other_writer@)", "and false")],
-    "fence-read-from-snapshot": [("and claim = line for share;", "and claim = line;")],
+    "fence-read-from-snapshot": [("and @is_of_this_incarnation@ for share;", "and @is_of_this_incarnation@;")],
     "key-column-ignored": [("continue when found;\n    if @observes@", "continue;\n    if @observes@")],
     "ticket-not-compared": [("coalesce(former_epoch, 0) <= ticket", "true")],
     "floor-not-compared": [("found and ticket >= coalesce(pg_sequence_last_value(@floor_oid@), 0)", "found")],
@@ -38,15 +38,10 @@ PROGRAM: dict[str, Patches] = {
     "mysql-other-writers-checked": [("if not (@fencedlock_claim is null and ", "if not (false and "), ("if(offered is null, @is_other_writer@,", "if(offered is null, false,")],
     # The operator's own probes are still refused, so the guard passes its proof.
     "snapshot-not-compared": [(MYSQL_CLAIM_IS_FRESH, "(user() like 'worker@%' or locate(offered, @fencedlock_fresh_claim) > 0)")],
-    "timeout-taken-for-infinite": [("and (command like 'Slave%' or command in ('Connect', 'Query'))", "; select 'rpl_semi_sync_master_timeout', 4294967295")],
-    "replicas-overlooked": [("select 'readers', count(*)", "select 'readers', 0")],
-    # Each of these readings would reveal the promotion by itself.
-    "promotion-overlooked": [
-        ("substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)", "'00000001'"),
-        ("pg_current_wal_flush_lsn() - '0/0'", "0"),
-        ("coalesce(pg_sequence_last_value(to_regclass(@epoch@)), 0) as sequence_epoch", "0::bigint as sequence_epoch"),
-    ],
-    "restart-taken-for-restore": [("is null then 'restart' else", "is null then 'archive' else")],
+    "incarnation-not-compared": [("pg_sequence_last_value(@incarnation@) = @here@", "@here@ is not null")],
+    "earlier-epochs-admitted": [("then coalesce(pg_sequence_last_value(@skipped_to@), 0) end", "then 0 end")],
+    "mysql-process-not-compared": [("i.process = @fencedlock_process and ", "")],
+    "ticket-not-masked": [("(9007199254740991 & case", "(0 & case")],
 }
 """What is replaced in the program, and by what."""
 
@@ -54,7 +49,6 @@ WORLD = {
     "policy-only-audits": "the API server writes down what it should refuse",
     "eager-worker": "a worker begins while its grant is still pending",
     "active-before-activation": "a grant is said to be active before the boundaries know of it",
-    "restore-without-recover": "PostgreSQL is restored, and nobody runs `fencedlock recover`",
     "epoch-forgotten": "a lock's status goes back to the epoch before",
     "termination-reported-early": "a pod is reported as terminated while its process still runs",
     "read-before-take": "a worker of the keyed lock reads the data before it takes the fence",
@@ -65,7 +59,8 @@ WORLD = {
     "fence-not-writable": "the operators may not update the controller's fence while a stranger holds its Lease",
     "restart-not-reported": "the kubelet does not report that a container has restarted",
     "exit-looks-orderly": "a leader's pod is deleted and ends in the second in which it loses its network",
-    "standbys-hidden": "the operators' role may not read the state of PostgreSQL's standbys",
+    "recover-during-load": "`fencedlock recover` is run before a dump's rows are loaded",
+    "recover-after-restart": "a script runs `fencedlock recover` after each restart of a database",
     "holder-renamed": "after a reset of its connection, the controller's Lease names a holder that is no pod",
     "claims-expected-from-idle-job": "the keyed lock's boundary expects a claim every minute",
     "neighbour-binds-any-role": "the unrelated operator may bind every ClusterRole",

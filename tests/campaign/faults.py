@@ -7,13 +7,12 @@ import signal
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 from functools import partial
 from typing import TYPE_CHECKING
 
-from campaign.cascade import promote_cascading_standby
 from campaign.checker import PATIENCE
 from campaign.kube import Object, Refused, Unreachable, path_of
 from campaign.lost_network import lose_network
@@ -21,7 +20,22 @@ from campaign.migrations import change_schemas, migrate, swap_table
 from campaign.mysql import REBUILD, SWAP
 from campaign.process import Timeout, until
 from campaign.promotion import depose_primary
-from campaign.schedule import CONTROLLER_LOCK, FOLLOWERS, MIGRATION_INTERVAL, MYSQL_LOCK, NODE_LOSS_INTERVAL, NODE_LOSS_STEP, OF_ONE_LOCK, REBUILD_STEP, SWAP_STEP, WORKERS, Step
+from campaign.rollback import lose_guards, roll_back
+from campaign.schedule import (
+    CONTROLLER_LOCK,
+    FOLLOWERS,
+    MIGRATION_INTERVAL,
+    MYSQL_LOCK,
+    NODE_LOSS_INTERVAL,
+    NODE_LOSS_STEP,
+    OF_ONE_LOCK,
+    PATRONI_FAULTS,
+    REBUILD_STEP,
+    ROLLBACKS,
+    SWAP_STEP,
+    WORKERS,
+    Step,
+)
 from campaign.takeovers import foreign_holder, restart_unseen
 from campaign.writers import Failed, Owner, Stale, connect
 
@@ -74,15 +88,17 @@ class Faults:
                     swap_table(world, step)
             case "forget-mysql" | "promote-lost-replica":
                 if world.replicated:
-                    world.replicated.fail_over(is_lost_early=step.extra == "promote-lost-replica")
+                    world.replicated.fail_over(is_unseen=step.extra == "forget-mysql")
             case "restart-unseen" | "foreign-holder":
                 if CONTROLLER_LOCK in world.boundaries:
                     (restart_unseen if step.extra == "restart-unseen" else foreign_holder)(world)
             case "lose-network" | "delete-cut-off":
                 if CONTROLLER_LOCK in world.boundaries:
                     lose_network(world, is_deleted=step.extra == "delete-cut-off")
-            case "promote-cascade":
-                promote_cascading_standby(world)
+            case fault if fault in (*ROLLBACKS, *PATRONI_FAULTS):
+                roll_back(world, fault)
+            case "lose-guards":
+                lose_guards(world)
             case "depose-primary":
                 depose_primary(world)
             case "rotate-credentials":
@@ -315,24 +331,24 @@ class Faults:
         for process in (*owners, *world.operators.values()):
             process.send(signal.SIGCONT)
 
-    def try_former(self, lock: str, owners: list[tuple[int, str]]) -> bool:
-        """Writes as former owners of a lock, who slept until now. Returns whether a write was refused."""
+    def try_former(self, lock: str, owners: list[tuple[int, str]], last: int | None = None) -> bool:
+        """Writes as former owners of a lock, who slept until now, to its boundaries up to `last`. Returns whether a write was refused."""
         world = self._world
         is_refused = False
         for epoch, name in owners:
-            for boundary in world.servers.boundaries[lock]:
+            for boundary in world.servers.boundaries[lock][:last]:
                 told = {"lock": lock, "boundary": boundary, "life": world.observer.life, "epoch": epoch, "holder": name}
-                with suppress(Failed):
-                    try:
-                        writer = connect(boundary, world.servers, Owner(epoch, name, world.passwords.get(name, "")))
+                try:
+                    with closing(connect(boundary, world.servers, Owner(epoch, name, world.passwords.get(name, "")))) as writer:
                         sent = time.monotonic()
                         writer.write(0)
                         # Whether that was a fault, the checker decides from the server's own record.
                         world.history.add("tried", **told, sent=round(sent, 3))
-                        writer.close()
-                    except Stale:
-                        world.history.add("refused", **told, count=1)
-                        is_refused = True
+                except Stale:
+                    world.history.add("refused", **told, count=1)
+                    is_refused = True
+                except Failed as error:
+                    world.history.add("failed", **told, why=str(error)[:120])
         return is_refused
 
     def _wrong_times(self, step: Step) -> None:

@@ -4,30 +4,29 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import psycopg
 
+from campaign.checked_worker import SPARE as CHECKED_SPARE
 from campaign.checker import PATIENCE
 from campaign.database import url
-from campaign.keyed_worker import WEB_ROLE, try_write
+from campaign.keyed_worker import LOCK, SPARE, WEB_ROLE, commit, try_write, value
 from campaign.kube import Object
 from campaign.manifests import keyed_lock
 from campaign.postgres_client import connect
 from campaign.process import Process, Timeout, until
 from campaign.schedule import KEYED_LOCK, WORKERS
+from campaign.writers import Failed, Stale
 
 if TYPE_CHECKING:
     from campaign.world import World
 
 WORKER_ROLE = "report_worker"
 TABLE = "report_lines"
-
-HIGHEST_FLOOR = 1 << 52
-"""The operator cannot skip epochs above this floor, so it leaves each recovery to the user."""
 
 TABLES = f"""
 create role {WORKER_ROLE} login; create role {WEB_ROLE} login;
@@ -41,11 +40,12 @@ grant insert on report_log to {WORKER_ROLE};
 """
 """`report_lines` is guarded. Writers only insert, so nothing but the guard makes one wait for another."""
 
-AGE_FENCES = r"""
+AGE_FENCES = rf"""
 do $$ declare fences regclass; begin
   for fences in select oid from pg_class where relnamespace = to_regnamespace('fencedlock') and relname like '%\_keys' and relname not like '%canary%' loop
     execute format('update %1$s set taken_at = ''epoch'' where key in
-      (select key from %1$s where taken_at between now() - interval ''1 min'' and now() - interval ''3 s'' for update skip locked)', fences);
+      (select key from %1$s where key not in (''{SPARE}'', ''{CHECKED_SPARE}'') and taken_at between now() - interval ''1 min'' and now() - interval ''3 s''
+         for update skip locked)', fences);
   end loop;
 end $$
 """
@@ -81,8 +81,6 @@ class KeyedLock:
 
         scaffold, defect = self._world.scaffold, self._world.defect
         lock, boundary = declaration(expects_claims=defect == "claims-expected-from-idle-job" or bool(scaffold and scaffold.expects_claims))
-        if defect == "restart-taken-for-restore":
-            lock["spec"]["epochFloor"] = HIGHEST_FLOOR
         self._world.apply(lock, boundary)
         threading.Thread(target=self._age_fences, daemon=True).start()
 
@@ -155,17 +153,39 @@ class KeyedLock:
         except Timeout:
             self._world.history.add("end", waits=[KEYED_LOCK])
 
-    def try_restored_claims(self) -> None:
-        """Logs a completed recovery, and then writes with the last claim of each report."""
-        self._query("insert into report_log (action) values ('recover') returning n")
-        for claim, report in self._query("select distinct on (report) claim, report from report_log where action = 'take' order by report, n desc"):
+    @contextmanager
+    def _session(self) -> Iterator[psycopg.Connection]:
+        try:
             with connect(url(WORKER_ROLE, self._world.database.ports)) as database:
-                try:
-                    try_write(database, claim, report)
-                except psycopg.Error as error:
-                    if error.sqlstate != "FL002":
-                        raise
-                    database.execute("rollback")
+                yield database
+        except psycopg.Error as error:
+            raise (Stale if error.sqlstate in ("FL002", "FL004") else Failed)(f"{error.sqlstate}: {error}") from error
+
+    def try_restored_claims(self) -> None:
+        """Logs that every claim is void, and then writes with the last one of each report that workers take."""
+        self._query("insert into report_log (action) values ('recover') returning n")
+        takes = f"select distinct on (report) claim, report from report_log where action = 'take' and report <> {SPARE} order by report, n desc"
+        for claim, report in self._query(takes):
+            with suppress(Stale), self._session() as database:
+                try_write(database, claim, report)
+
+    def ticket(self) -> int:
+        """Reads a ticket."""
+        with self._session() as database:
+            return int(value(database, "select fencedlock.ticket(%s)", LOCK))
+
+    def take_spare(self, ticket: int) -> str:
+        """Takes the spare key, and returns the claim."""
+        with self._session() as database:
+            database.execute("begin")
+            claim = value(database, "select fencedlock.take_key(%s, %s::bigint, %s)", LOCK, ticket, str(SPARE))
+            commit(database, "take", claim, SPARE, time.monotonic_ns())
+            return claim
+
+    def write_spare(self, claim: str) -> None:
+        """Writes under the spare key's claim."""
+        with self._session() as database:
+            try_write(database, claim, SPARE)
 
     def write_down(self) -> None:
         """Copies the log into the history."""

@@ -27,6 +27,8 @@ from campaign.writers import Failed, Redis, Servers, Stale
 LOCK = f"{NAMESPACE}/{KEYED_LOCK}"
 WEB_ROLE = "web"
 REPORTS = 16
+SPARE = REPORTS
+"""The report that only the harness takes."""
 TURN = 2.0
 """For how many seconds the workers compete for one report. It is then idle for long enough that its fence is swept."""
 EXPIRY = 0.25
@@ -35,8 +37,6 @@ PAUSE = 0.05
 """The time between two jobs or web writes, which leaves the CPU to the servers."""
 
 RELEASE = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1])"
-TIMELINE = "select left(pg_walfile_name(pg_current_wal_lsn()), 8)"
-"""Changes with each failover."""
 
 
 class Hang(Exception):
@@ -51,7 +51,6 @@ class Attempt:
     ticket: int
     acquired_at: int
     """The machine's monotonic clock after the acquisition, in nanoseconds. Only the checker uses it."""
-    timeline: str
 
 
 def value(database: psycopg.Connection, sql: str, *parameters: object) -> str:
@@ -133,7 +132,7 @@ class KeyedWorker:
         self._stall()
         if redis.ask("SET", f"report:{report}", owner, "NX", "PX", str(int(EXPIRY * 1000))) != "OK":
             return
-        attempt = Attempt(report, ticket, time.monotonic_ns(), value(database, TIMELINE))
+        attempt = Attempt(report, ticket, time.monotonic_ns())
         self._attempts.append(attempt)
         early = value(database, read, report) if self._reads_early else None
         self._stall()
@@ -168,10 +167,7 @@ class KeyedWorker:
         """Resumes a job of up to a minute ago before its take or its write, or writes to the wrong report."""
         match self._dice.choice(("take", "write", "wrong report")):
             case "take":
-                attempt = self._dice.choice(self._attempts)
-                # A ticket may have come from commits that a failover lost.
-                if attempt.timeline == value(database, TIMELINE):
-                    self._take(database, attempt)
+                self._take(database, self._dice.choice(self._attempts))
             case "write":
                 try_write(database, *self._dice.choice(self._claims))
             case _:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from campaign.world import World
 
 ATTEMPTS = 8
+THREAD = "migration"
 
 SCHEMA_CHANGES = (
     "alter table {0} drop column if exists note, add column note text",
@@ -50,7 +51,14 @@ def migrate(history: History, lock: str, sql: str, try_sql: Callable[[str], bool
                 return
             time.sleep(1)
 
-    threading.Thread(target=attempts, daemon=True).start()
+    threading.Thread(target=attempts, name=THREAD, daemon=True).start()
+
+
+def await_ended() -> None:
+    """Waits for the migrations that still run. One of them would break a dump, or its load."""
+    for thread in threading.enumerate():
+        if thread.name == THREAD:
+            thread.join()
 
 
 def change_schemas(world: World, step: Step) -> None:
@@ -63,7 +71,7 @@ def change_schemas(world: World, step: Step) -> None:
 
 
 def swap_table(world: World, step: Step) -> None:
-    """Replaces a guarded table with a copy, which has no trigger.
+    """Replaces a guarded table with a copy, which has no trigger. It is created with its index in one transaction, unlike a table that a dump loads.
 
     The operator must add the trigger by itself, at the latest in the next takeover that begins after the swap. The writes until then are
     recorded as `unguarded`.

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from campaign.database import OPERATOR_PASSWORD
 from campaign.disk import Disk, Snapshot
+from campaign.dump import Dump
 from campaign.process import Process, port, until
 from campaign.writers import MYSQL_TABLES, Failed, MySqlSession
 
@@ -123,6 +124,18 @@ class MariaDb:
     def copy(self) -> None:
         """Keeps a copy of the data, as a crash would leave it."""
         self._snapshot.take(self.process.send)
+
+    def client(self, program: str, *arguments: str) -> list[str]:
+        """The command of one of MariaDB's programs, as root."""
+        return [program, "--no-defaults", "--user=root", "--host=127.0.0.1", f"--port={self.port}", *arguments]
+
+    def dump(self) -> Dump:
+        """Makes a logical backup, with the guards last."""
+        with MySqlSession(self.port, "root") as session:
+            schemas = sorted(name for name, in session.query("show schemas") if name in ("app", "checked", "fencedlock"))
+        command = self.client("mariadb-dump", "--single-transaction", "--routines", "--hex-blob", "--databases", *schemas)
+        script = subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
+        return Dump(script, "\nLOCK TABLES `writes` WRITE", self.client("mariadb", "--force"))
 
     def restore(self) -> None:
         """Brings back the copy."""

@@ -44,7 +44,7 @@ class Observer:
         self._counters: dict[str, int] = {}
         self._announced: set[str] = set()
         self.recoveries: Counter[str] = Counter()
-        """The number of Events FailoverRecovered of each boundary."""
+        """The number of Events FailoverRecovered of each lock."""
         self._reasons: dict[str, set[str]] = {}
         statuses_and_leases = ("fencedlocks", "status", self._lock), ("writeboundaries", "status", self._boundary), ("leases", "spec", self._lease)
         for follows in (*statuses_and_leases, ("events", "", self._event)):
@@ -127,13 +127,19 @@ class Observer:
         if reason in ("FailoverRecovered", "FenceRolledBack", "WritesRefused"):
             self._history.add("announced", lock=subject.partition("-")[2], boundary=subject, reason=reason, note=event["message"][:160])
         if reason == "FailoverRecovered":
-            self.recoveries[subject] += 1
+            self.recoveries[subject.partition("-")[2]] += 1
 
     def _lease(self, name: str, spec: Object) -> None:
         told = (spec.get("holderIdentity"), spec.get("acquireTime"))
         if self._leases.get(name) != told:
             self._history.add("lease", lock=name, holder=told[0], transitions=spec.get("leaseTransitions"))
             self._leases[name] = told
+
+    def awaits_restore(self, lock: str) -> bool:
+        """Whether a lock's status says that it waits for a restore, and does not call it protected."""
+        status = self._latest.get(lock, {})
+        reasons = [problem["reason"] for problem in status.get("problems", [])]
+        return "AwaitingRestore" in reasons and status["verdict"] not in ("Enforced", "RiskAccepted")
 
     def has_seen(self, lock: str, epoch: int) -> bool:
         """Whether the status with this epoch was written down, or a later one."""

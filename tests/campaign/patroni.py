@@ -16,6 +16,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 
 import psycopg
 
+from campaign import etcd
 from campaign.alerts import fetch
 from campaign.database import Database
 from campaign.process import Process, port, until
@@ -28,7 +29,10 @@ SETTINGS = {
     "ttl": 60,
     "synchronous_mode": True,
     "synchronous_node_count": MAX_MEMBERS - 1,
-    "postgresql": {"parameters": {"max_connections": 200, "shared_buffers": "32MB", "min_wal_size": "32MB", "max_wal_size": "64MB", "wal_keep_size": "32MB"}},
+    "postgresql": {
+        "use_pg_rewind": True,
+        "parameters": {"max_connections": 200, "shared_buffers": "32MB", "min_wal_size": "32MB", "max_wal_size": "64MB", "wal_keep_size": "32MB"},
+    },
 }
 """Patroni's cluster-wide settings. Its loop is shorter than the default, so that a run fits in more operations."""
 
@@ -38,9 +42,9 @@ ACCESS_RULES = ["host all fencedlock 127.0.0.1/32 password", "host all all 127.0
 class Patroni(Database):
     """The members, by the index of their port. Each gets a name that none had before."""
 
-    def __init__(self, folder: Path, logs: Path, relay: Callable[[str, int], list[int]], etcd: str) -> None:
+    def __init__(self, folder: Path, logs: Path, relay: Callable[[str, int], list[int]], etcd_url: str) -> None:
         super().__init__(folder, logs, relay, MAX_MEMBERS)
-        self._etcd = urlsplit(etcd).netloc
+        self._etcd = etcd_url
         self._api_ports = [port() for _ in range(MAX_MEMBERS)]
         self._names: dict[int, str] = {}
         self._added = 0
@@ -83,6 +87,40 @@ class Patroni(Database):
         until("Patroni to switch over", partial(self._post, "switchover", request))
         self._await_service()
 
+    def crash_primary(self) -> int:
+        """Kills the primary with its Patroni, and waits until a standby leads. Returns the member that was killed."""
+        member = self._primary
+        self._crash(member)
+        self._await_service()
+        return member
+
+    def bring_back(self, member: int) -> None:
+        """Loses the only running member, and promotes one that crashed earlier, as `patronictl failover` does."""
+        self._crash(self._primary)
+        self._launch(member)
+        self._primary = member
+
+        def is_promoted() -> bool:
+            # Refused until the member has recovered from its crash.
+            with suppress(OSError):
+                self._post("failover", {"candidate": self._names[member]})
+            return self._leads(member)
+
+        until("Patroni to fail over", is_promoted, 120)
+
+    def timeline(self) -> str:
+        """The primary's timeline."""
+        with self.admin() as admin:
+            return str(admin.execute("select left(pg_walfile_name(pg_current_wal_lsn()), 8)").fetchall()[0][0])
+
+    def _crash(self, member: int) -> None:
+        """Also deletes the member's keys, which would expire only after a minute."""
+        self._processes.pop(member).kill()
+        self._quit_server(member)
+        until("the server to end", lambda: not (self._data[member] / "postmaster.pid").exists())
+        for name in ("leader", f"members/{self._names[member]}"):
+            etcd.call(self._etcd, "kv/deleterange", key=etcd.key(f"/service/shop/{name}"))
+
     def _post(self, path: str, body: object) -> bool:
         request = Request(f"http://127.0.0.1:{self._api_ports[self._primary]}/{path}", json.dumps(body).encode())
         try:
@@ -110,7 +148,7 @@ class Patroni(Database):
         return {
             "scope": "shop",
             "name": self._names[member],
-            "etcd3": {"hosts": self._etcd},
+            "etcd3": {"hosts": urlsplit(self._etcd).netloc},
             "restapi": {"listen": api, "connect_address": api},
             "watchdog": {"mode": "off"},
             "log": {"level": "WARNING"},
@@ -119,11 +157,14 @@ class Patroni(Database):
         }
 
     def _start_member(self, member: int) -> None:
+        self._launch(member)
+        self._await_service()
+
+    def _launch(self, member: int) -> None:
         path, name = self._data[member].with_suffix(".yaml"), self._names[member]
         path.write_text(json.dumps(self._configuration(member)))
         command = ["env", f"--chdir={path.parent}", "patroni", str(path)]
         self._processes[member] = Process(name, command, self._logs / f"patroni-{member}.log", self._user)
-        self._await_service()
 
     def _stop_member(self, member: int) -> None:
         self._processes[member].shut_down()
@@ -152,8 +193,12 @@ class Patroni(Database):
         return False
 
     def stop(self) -> None:
-        """Kills all members. PostgreSQL is no child of Patroni, so it needs a signal of its own."""
+        """Kills all members."""
         super().stop()
         for member in self._processes:
-            with suppress(OSError, IndexError):
-                os.kill(int((self._data[member] / "postmaster.pid").read_text().split()[0]), signal.SIGQUIT)
+            self._quit_server(member)
+
+    def _quit_server(self, member: int) -> None:
+        """PostgreSQL is no child of Patroni, so it needs a signal of its own. This one ends it without a checkpoint."""
+        with suppress(OSError, IndexError):
+            os.kill(int((self._data[member] / "postmaster.pid").read_text().split()[0]), signal.SIGQUIT)

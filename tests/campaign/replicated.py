@@ -11,13 +11,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from campaign import manifests, mysql
-from campaign.cascade import await_recoveries
 from campaign.checker import PATIENCE
 from campaign.database import OPERATOR_PASSWORD
 from campaign.disk import Disk, replace_folder
+from campaign.holds import take_spare_key, try_old_ticket
 from campaign.kube import NAMESPACE, Object
 from campaign.process import Process, Timeout, port, until
-from campaign.replicated_worker import REPORTS, TABLE, Client
+from campaign.replicated_worker import SPARE, TABLE, Client
 from campaign.schedule import REPLICATED_LOCK, WORKERS
 from campaign.writers import MySqlSession, Stale
 
@@ -26,9 +26,6 @@ if TYPE_CHECKING:
 
 SECRET = "replicated"
 BOUNDARY = f"mysql-{REPLICATED_LOCK}"
-
-NOTICE_SECONDS = 30.0
-"""The time within which an operator must notice a change of its server."""
 
 SCHEMA = f"""
 {mysql.OPERATOR_USER}; create user worker; create schema app;
@@ -39,11 +36,10 @@ grant select, insert on {TABLE} to worker;
 
 
 def declaration() -> list[Object]:
-    """The lock and its boundary. The acceptance covers one limit, so the verdict RiskAccepted shows that the operator reports it."""
+    """The lock and its boundary."""
     store = {"connection": {"secretKeyRef": {"name": SECRET, "key": "url"}}, "writerUsers": ["worker"], "patience": "2s"}
     tables = [dict(zip(("schema", "name"), TABLE.split("."), strict=True))]
     boundary: Object = {"type": "MySQL", "mysql": {**store, "tables": tables}}
-    boundary["riskAcceptance"] = manifests.acceptance(["FailoverMayForget"], "the campaign loses the replica")
     return manifests.keyed_lock(REPLICATED_LOCK, BOUNDARY, boundary)
 
 
@@ -174,61 +170,64 @@ class ReplicatedLock:
             until("the workers of the replicated lock", lambda: len(self._rows()) > before, PATIENCE)
         self._world.history.add("progress", lock=REPLICATED_LOCK, idle=[] if len(self._rows()) > before else ["worker"])
 
-    def _status(self, field: str) -> object:
-        return self._world.observer.locks.get(REPLICATED_LOCK, {}).get(field)
-
-    def _is_proven(self) -> bool:
-        return self._status("verdict") in ("Enforced", "RiskAccepted")
+    def _is_enforced(self) -> bool:
+        return self._world.observer.locks.get(REPLICATED_LOCK, {}).get("verdict") == "Enforced"
 
     def await_enforced(self) -> None:
         """Waits until the guard is proven on a primary with a replica, and records a timeout."""
         try:
-            until("the replicated lock to be proven", lambda: self._is_proven() and self.pair.is_synchronous(), PATIENCE)
+            until("the replicated lock to be proven", lambda: self._is_enforced() and self.pair.is_synchronous(), PATIENCE)
         except Timeout:
             self._world.history.add("end", waits=[REPLICATED_LOCK])
 
     def _client(self) -> closing[Client]:
         return closing(Client(self.pair.port, self._world.history))
 
-    def fail_over(self, is_lost_early: bool = False) -> None:
-        """Takes a key while the replica is lost, promotes that replica, and then writes as the key's former owner.
+    def ticket(self) -> int:
+        """Reads a ticket."""
+        with self._client() as client:
+            return client.ticket()
 
-        With `is_lost_early`, commits no longer wait for the replica, and the operators have time to notice its loss before the take.
+    def take_spare(self, ticket: int) -> str:
+        """Takes the spare key, and returns the claim."""
+        with self._client() as client:
+            return client.take(SPARE, ticket)
+
+    def write_spare(self, claim: str) -> None:
+        """Writes under the spare key's claim."""
+        with self._client() as client:
+            client.mark_fresh(claim)
+            client.write(claim, SPARE, None)
+
+    def fail_over(self, is_unseen: bool) -> None:
+        """Takes a key while the replica is lost, promotes that replica, and then uses the claim and the ticket of the key's former owner.
+
+        With `is_unseen`, that take commits after the timeout, and the operators are paused. Otherwise commits no longer wait for the replica.
         """
         world = self._world
         world.faults.end()
         self.await_enforced()
-        # No worker uses this report, so no other take can hide the loss.
-        report = REPORTS
-        with self._client() as client:
-            former = client.take(report)
-            world.history.add("replica-lost", lock=REPLICATED_LOCK, server=self.pair.server)
-            self.pair.lose_replica()
-            if is_lost_early:
-                self.pair.stop_waiting()
-                # The operator that restarts has never seen the replica.
-                world.start_operator(1)
-                with suppress(Timeout):
-                    until("a verdict that overlooks the lost replica", lambda: self._status("verdict") == "Enforced", NOTICE_SECONDS)
-            client.take(report)
-        world.history.add("promoted", lock=REPLICATED_LOCK, server=self.pair.server)
-        recoveries = world.observer.recoveries[BOUNDARY]
+        former, ticket = self.take_spare(self.ticket()), self.ticket()
+        self.pair.lose_replica()
+        if not is_unseen:
+            self.pair.stop_waiting()
+        self.take_spare(self.ticket())
 
-        # A quick recovery would hide what the promoted server has forgotten.
-        for operator in world.operators.values():
+        operators = list(world.operators.values()) if is_unseen else []
+        for operator in operators:
             operator.send(signal.SIGSTOP)
         self.pair.promote()
-        with suppress(Stale), self._client() as client:
-            client.write(former, report, None)
-        # The workers' next takes get the epochs that the former primary had issued.
-        self.await_progress()
-        for operator in world.operators.values():
-            operator.send(signal.SIGCONT)
+        with suppress(Stale):
+            self.write_spare(former)
+        try_old_ticket(world, REPLICATED_LOCK, self, ticket)
 
-        await_recoveries(world, {BOUNDARY: recoveries})
-        with suppress(Stale), self._client() as client:
-            client.write(former, report, None)
-            world.history.add("voided-claim-admitted", lock=REPLICATED_LOCK, claim=former)
+        # An incarnation's first take must not revive the claims of other keys.
+        self.await_progress()
+        with suppress(Stale):
+            self.write_spare(former)
+        take_spare_key(world, REPLICATED_LOCK, self)
+        for operator in operators:
+            operator.send(signal.SIGCONT)
 
     def write_down(self) -> None:
         """Copies the table into the history."""

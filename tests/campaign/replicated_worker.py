@@ -21,6 +21,8 @@ from campaign.writers import Failed, MySqlSession, Stale, is_old_snapshot, parse
 LOCK = f"{NAMESPACE}/{REPLICATED_LOCK}"
 TABLE = "app.totals"
 REPORTS = 2
+SPARE = REPORTS
+"""The report that only the harness takes."""
 PAUSE_SECONDS = 0.3
 """The longest pause before a take and after a job. It lets the other worker in, and leaves the CPU to the servers."""
 
@@ -46,9 +48,12 @@ class Client:
         self._work.query("start transaction")
         self._work.query(f"select max(id) from {TABLE}")
 
-    def take(self, report: int) -> str:
+    def ticket(self) -> int:
+        """Reads a ticket."""
+        return int(self._takes.query("call fencedlock.ticket(%s)", LOCK)[0][0])
+
+    def take(self, report: int, ticket: int) -> str:
         """Takes a report's fence, and returns the claim."""
-        ticket = self._takes.query("call fencedlock.ticket(%s)", LOCK)[0][0]
         claim = str(self._takes.query("call fencedlock.take_key(%s, %s, %s)", LOCK, ticket, str(report))[0][0])
         self._record("took", claim, report)
         return claim
@@ -86,7 +91,7 @@ def job(client: Client, history: History, dice: random.Random) -> None:
         if is_early:
             client.list_work()
         time.sleep(dice.uniform(0, PAUSE_SECONDS))
-        claim = client.take(report)
+        claim = client.take(report, client.ticket())
         if not is_early:
             client.mark_fresh(claim)
         client.write(claim, report, client.total(report) + 1)

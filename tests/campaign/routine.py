@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import subprocess
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from campaign.checker import PATIENCE
+from campaign.holds import Hold, take_spare_key
 from campaign.kube import Object
 from campaign.patroni import MAX_MEMBERS, Patroni
 from campaign.process import Process, Timeout, until
-from campaign.schedule import CONDITIONAL_LOCK, REPLICATED_LOCK, Step
+from campaign.schedule import CONDITIONAL_LOCK, MYSQL_LOCKS, POSTGRES_LOCKS, REPLICATED_LOCK, Step
 from campaign.takeovers import stranger
 
 if TYPE_CHECKING:
@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 
 IDLE_SECONDS = 150.0
 """Long enough for the shortest `expectClaimsEvery` to lapse, although claims are recorded only once a minute."""
+
+RESTARTS = {"restart-postgres": POSTGRES_LOCKS, "switch-postgres": POSTGRES_LOCKS, "restart-mysql": MYSQL_LOCKS, "switch-mysql": (REPLICATED_LOCK,)}
+"""The operations that end every hold of these locks."""
 
 RBAC = "rbac.authorization.k8s.io"
 NEIGHBOUR = "other-operator"
@@ -44,13 +47,13 @@ def neighbour_rbac(may_bind_any_role: bool) -> list[Object]:
     return [{**common, "kind": "ClusterRole", "rules": [*NEIGHBOUR_RULES, bind]}, binding]
 
 
-def await_verdicts(world: World, seconds: float) -> list[str]:
-    """Waits until each lock has the best verdict that it can have, and returns those that do not."""
-    accepts_risk = {CONDITIONAL_LOCK, REPLICATED_LOCK, *world.checked_locks}
+def await_verdicts(world: World, seconds: float, locks: Iterable[str] = ()) -> list[str]:
+    """Waits until each lock, or each of `locks`, has the best verdict that it can have, and returns those that do not."""
+    accepts_risk = {CONDITIONAL_LOCK, *world.checked_locks}
 
     def unprotected() -> list[str]:
         world.replace_workers()
-        verdicts = {lock: world.observer.locks[lock]["verdict"] for lock in world.all_locks}
+        verdicts = {lock: world.observer.locks[lock]["verdict"] for lock in locks or world.all_locks}
         return [lock for lock, verdict in verdicts.items() if verdict != "Enforced" and not (verdict == "RiskAccepted" and lock in accepts_risk)]
 
     with suppress(Timeout):
@@ -70,6 +73,7 @@ class Routine:
         self._has_neighbour = False
         self._binlog_reader: Process | None = None
         self._idle_until: float | None = None
+        self._holds: dict[str, Hold] = {}
 
     def carry_out(self, step: Step) -> None:
         """Runs one operation, and waits until every lock has its verdict back."""
@@ -81,10 +85,16 @@ class Routine:
         world.history.add("step", number=step.number, fault=step.fault, one=step.one)
         self._operation(step)()
         world.history.add("operation-ended", name=step.fault)
+        for lock, keyed in world.keyed_locks.items():
+            if lock in RESTARTS.get(step.fault, ()) and (hold := take_spare_key(world, lock, keyed)):
+                self._holds[lock] = hold
+                if world.defect == "recover-after-restart":
+                    world.run_for(["recover", "--yes"], [lock])
 
         time.sleep(step.pause)
         for lock in await_verdicts(world, PATIENCE - step.pause):
             world.history.add("verdict-awaited", lock=lock, reason=world.observer.locks[lock]["reason"])
+        self._holds = {lock: hold for lock, hold in self._holds.items() if hold.check(world)}
 
     def _operation(self, step: Step) -> Callable[[], object]:
         world, pair = self._world, self._world.replicated.pair if self._world.replicated else None
@@ -135,10 +145,6 @@ class Routine:
         if self._patroni.standbys:
             self._patroni.remove_member(self._standby(step))
 
-    def _mysql_client(self, program: str, *arguments: str) -> list[str]:
-        assert self._world.mysql
-        return [program, "--no-defaults", "--user=root", "--host=127.0.0.1", f"--port={self._world.mysql.port}", *arguments]
-
     def _toggle_binlog_reader(self) -> None:
         reader, self._binlog_reader = self._binlog_reader, None
         if reader:
@@ -147,7 +153,7 @@ class Routine:
 
         assert self._world.mysql
         options = ["--read-from-remote-server", "--stop-never", "--result-file=/dev/null", self._world.mysql.binary_log()]
-        self._binlog_reader = Process("binlog-reader", self._mysql_client("mariadb-binlog", *options), self._world.logs / "binlog-reader.log")
+        self._binlog_reader = Process("binlog-reader", self._world.mysql.client("mariadb-binlog", *options), self._world.logs / "binlog-reader.log")
 
     def _back_up(self) -> None:
         world = self._world
@@ -155,8 +161,7 @@ class Routine:
         world.database.dump()
         world.redis.download_snapshot()
         if world.mysql:
-            dump = self._mysql_client("mariadb-dump", "--single-transaction", "--routines", "--databases", "app", "fencedlock")
-            subprocess.run(dump, check=True, stdout=subprocess.DEVNULL)
+            world.mysql.dump()
 
     def _rotate_password(self, step: Step) -> None:
         for change in self._world.credentials.rotate(is_secret_first=bool(step.one)):

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from campaign.checker import PATIENCE, Finding
 from campaign.history import Event
-from campaign.schedule import CHECKED_MYSQL_LOCK, CONTROLLER_LOCK, MYSQL_LOCK, REPLICATED_LOCK
+from campaign.schedule import CONDITIONAL_LOCK, OPERATES, ORDERED_LOCK
 
 HEALTHY = {
     *("Active", "AllBoundariesProven", "AllProbesPassed", "DatabaseEpochs", "Durable", "Evaluated", "Installed", "NeverWentBack", "NoCoordinator"),
@@ -29,7 +29,6 @@ ALWAYS_TRUE = HEALTHY | CHANGE_OF_OWNER | {"PartlyFenced", "VerdictChanged"}
 
 NEW_PROOF = {"ProofPending", "ProofVoid"}
 STORE_AWAY = NEW_PROOF | {"ActivationFailed", "FenceUnreadable", "GrantHeldBack", "Inconclusive", "StoreUnreachable"}
-RECOVERY = {"FailoverRecovered", "NotTaken"}
 UNSAFE_STANDBY = {"LimitNotAccepted"}
 
 EXPLAINS = {
@@ -44,15 +43,18 @@ EXPLAINS = {
 }
 """The reasons that are true during an operation and in the minute after it. Backups, binlog readers, other software's RBAC and idle jobs explain none."""
 
-POSTGRES_PROMOTIONS = {"restart-postgres", "switch-postgres"}
-STANDBY_CHANGES = POSTGRES_PROMOTIONS | {"restart-standby", "add-standby", "replace-standby", "remove-standby"}
+FORGETFUL_LOCKS = (OPERATES, "b", ORDERED_LOCK, CONDITIONAL_LOCK)
+"""Only these have a limit while a standby is asynchronous: for a ledger, for Redis, for ordered tokens, and for a conditional update."""
+
+TRUE_ALERTS = ("FencedLockWritesRefused", "FencedLockLeasesLapse")
+"""The warnings that are true because workers stall, and because the API server restarts."""
 
 
 def check_routine(events: list[Event]) -> list[Finding]:
     """The findings of a routine run. Other histories have none."""
     if not events or not events[0].get("is_routine"):
         return []
-    return [*lost_verdicts(events), *false_reasons(events), *critical_alerts(events)]
+    return [*lost_verdicts(events), *false_reasons(events), *alerts(events)]
 
 
 def lost_verdicts(events: list[Event]) -> Iterator[Finding]:
@@ -62,28 +64,10 @@ def lost_verdicts(events: list[Event]) -> Iterator[Finding]:
             yield Finding("verdict-lost", event["lock"], f"it was still {event['reason']} {PATIENCE:.0f} s after an operation had ended", [event])
 
 
-def explains_recovery(lock: str, recent: list[str]) -> bool:
-    """Whether the primary of this lock's database has changed, and the operator could not tell that nothing was lost.
-
-    A new operator process has no position to compare, and a standby is asynchronous for a moment when it joins or leaves.
-    """
-    has_new_operator = "roll-out-operator" in recent
-    if lock == CONTROLLER_LOCK:
-        return False
-    if lock == REPLICATED_LOCK:
-        # This primary waits only briefly for its replica, which may therefore lack commits.
-        return "switch-mysql" in recent
-    if lock in (MYSQL_LOCK, CHECKED_MYSQL_LOCK):
-        return "restart-mysql" in recent and has_new_operator
-
-    standby_changes = sum(name in STANDBY_CHANGES for name in recent)
-    return not POSTGRES_PROMOTIONS.isdisjoint(recent) and (has_new_operator or standby_changes > 1)
-
-
 def is_explained(reason: str, lock: str, recent: list[str]) -> bool:
     """Whether a reason is true after the operations of the last minute."""
-    if reason in RECOVERY:
-        return explains_recovery(lock, recent)
+    if reason in UNSAFE_STANDBY and lock not in FORGETFUL_LOCKS:
+        return False
     return reason in ALWAYS_TRUE or any(reason in EXPLAINS.get(name, ()) for name in recent)
 
 
@@ -108,8 +92,8 @@ def false_reasons(events: list[Event]) -> Iterator[Finding]:
                 yield Finding(event["reason"], event["lock"], f"{event['name']} reported this reason, which no operation explains: {event['message']}", [event])
 
 
-def critical_alerts(events: list[Event]) -> Iterator[Finding]:
-    """Prometheus fired one of the chart's critical alerts."""
+def alerts(events: list[Event]) -> Iterator[Finding]:
+    """Prometheus fired one of the chart's alerts."""
     for event in events:
-        if event["what"] == "alert" and event["severity"] == "critical":
-            yield Finding("paged", event["lock"], f"the critical alert {event['name']} fired", [event])
+        if event["what"] == "alert" and event["name"] not in TRUE_ALERTS:
+            yield Finding("paged", event["lock"], f"the alert {event['name']} fired", [event])

@@ -26,8 +26,3 @@ class Scaffold:
     def expects_claims(self) -> bool:
         """Whether the boundary has `expectClaimsEvery`."""
         return bool(re.search(r"^ *expectClaimsEvery:", self._text, re.MULTILINE))
-
-    @property
-    def monitoring_role(self) -> str:
-        """The predefined role with which the operator reads PostgreSQL's statistics. Of several, the first is the default."""
-        return str(re.findall(r"^[^-\n]*\b(pg_monitor|pg_read_all_stats)\b", self._text, re.MULTILINE)[0])

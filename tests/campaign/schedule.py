@@ -24,6 +24,9 @@ REPLICATED_LOCK = "i"
 ALL_LOCKS = (*LOCKS, CONTROLLER_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK, CONDITIONAL_LOCK, REPLICATED_LOCK)
 CHECKED_POSTGRES_LOCK, CHECKED_MYSQL_LOCK = CHECKED_LOCKS = ("j", "k")
 """The locks per key with checked transactions. Their workers get the faults of lock `b`'s workers. Only `--locks` selects them, so the seeds of `--all` keep their load."""
+POSTGRES_LOCKS = (*LOCKS, KEYED_LOCK, ORDERED_LOCK, CONDITIONAL_LOCK, CHECKED_POSTGRES_LOCK)
+MYSQL_LOCKS = (MYSQL_LOCK, CHECKED_MYSQL_LOCK)
+"""The locks in the MariaDB without a replica."""
 DRAWN_AS = {MYSQL_LOCK: "a", KEYED_LOCK: "b", CONDITIONAL_LOCK: "b", REPLICATED_LOCK: "b", CONTROLLER_LOCK: "c", ORDERED_LOCK: "c"} | dict.fromkeys(CHECKED_LOCKS, "b")
 """The drawn lock whose faults each other lock gets."""
 FOLLOWERS = {"a": MYSQL_LOCK, "b": CONDITIONAL_LOCK, "c": ORDERED_LOCK}
@@ -73,6 +76,15 @@ FAULTS = {
     "restore-etcd": 0.15,
 }
 
+UNSEEN = "-unseen"
+"""The suffix of a rollback during which no operator runs."""
+
+ROLLBACKS = tuple(kind + suffix for kind in ("dump-postgres", "snapshot-postgres", "promote-cascade", "dump-mysql", "snapshot-mysql") for suffix in ("", UNSEEN))
+"""The faults in which a SQL server loses commits, and nobody runs a command."""
+
+PATRONI_FAULTS = ("reuse-timeline", f"reuse-timeline{UNSEEN}")
+"""Rollbacks that only `--faults` selects. Their run has PostgreSQL under Patroni, and so no other fault of a server."""
+
 EXTRA_FAULTS = {
     "": 88,
     "steal-all": 5,
@@ -81,14 +93,18 @@ EXTRA_FAULTS = {
     "dead-connections": 1.5,
     "swap-table": 0.5,
     "depose-primary": 0.5,
+    "lose-guards": 0.1,
+    **dict.fromkeys(ROLLBACKS, 0.15),
 }
 """The faults that `--all` adds to a step. They have their own dice, so a seed has the same other faults with and without them."""
 
-SLOW_FAULTS = {"restart-unseen": 25, "lose-network": 40, "forget-mysql": 70, "promote-lost-replica": 85, "foreign-holder": 100, "delete-cut-off": 110, "promote-cascade": 115}
-"""Further faults of `--all`, and the step of each. They take up to two minutes, so they occur once. The early restart leaves an operator a long life, for `grown`."""
+SLOW_FAULTS = {"restart-unseen": 25, "lose-network": 40, "forget-mysql": 70, "promote-lost-replica": 85, "foreign-holder": 100, "delete-cut-off": 110}
+SLOW_FAULTS |= {"dump-postgres": 55, "dump-mysql": 60, "snapshot-mysql-unseen": 95, "promote-cascade-unseen": 115}
+"""Further faults of `--all`, and the step of each. They take up to two minutes, so each has a step of its own. The early restart leaves an operator a long life, for `grown`."""
 
 NEEDS = {"forget": LOCKS, "swap-table": LOCKS, "forget-mysql": (REPLICATED_LOCK,), "promote-lost-replica": (REPLICATED_LOCK,)}
 NEEDS |= dict.fromkeys(("foreign-holder", "restart-unseen", "lose-network", "delete-cut-off"), (CONTROLLER_LOCK,))
+NEEDS |= {fault: MYSQL_LOCKS if "mysql" in fault else POSTGRES_LOCKS for fault in (*ROLLBACKS, *PATRONI_FAULTS, "lose-guards")}
 """Faults that do nothing unless one of these locks runs."""
 
 OWNERS = ("steal", "stop-worker", "kill-worker", "former-owner")

@@ -68,24 +68,18 @@ class RoutineOperations(unittest.TestCase):
             with self.subTest(operation=operation, reason=reason):
                 self.assertEqual(self.found(operation, of("reason", name="a", reason=reason, message="", at=at)), expected)
 
-    def test_a_recovery_needs_a_new_primary_of_that_lock_and_a_cause_for_doubt(self) -> None:
-        for lock, first, second, expected in (
-            ("a", "add-standby", "switch-postgres", []),
-            ("a", "switch-postgres", "roll-out-operator", []),
-            ("a", "back-up", "switch-postgres", ["FailoverRecovered"]),
-            ("a", "add-standby", "roll-out-operator", ["FailoverRecovered"]),
-            ("a", "switch-mysql", "roll-out-operator", ["FailoverRecovered"]),
-            ("f", "restart-mysql", "roll-out-operator", []),
-            ("f", "restart-mysql", "restart-mysql", ["FailoverRecovered"]),
-            ("i", "back-up", "switch-mysql", []),
-        ):
-            with self.subTest(lock=lock, first=first, second=second):
-                recovery = of("reason", name=lock, reason="FailoverRecovered", message="", at=30) | {"lock": lock}
-                self.assertEqual(self.found(first, {"what": "step", "fault": second}, recovery), expected)
+    def test_no_restart_or_switchover_explains_a_recovery(self) -> None:
+        recovery = of("reason", name="e", lock="e", reason="FailoverRecovered", message="", at=30)
+        for operation in ("restart-postgres", "switch-postgres", "restart-mysql", "switch-mysql"):
+            self.assertEqual(self.found(operation, {"what": "step", "fault": "roll-out-operator"}, recovery), ["FailoverRecovered"])
 
-    def test_only_a_critical_alert_is_a_finding(self) -> None:
-        self.assertEqual(self.found("back-up", of("alert", name="FencedLockViolated", severity="critical")), ["paged"])
-        self.assertEqual(self.found("back-up", of("alert", name="FencedLockWritesRefused", severity="warning")), [])
+    def test_a_new_standby_is_a_limit_only_where_a_failover_can_do_harm(self) -> None:
+        for lock, expected in (("g", []), ("c", ["LimitNotAccepted"]), ("e", ["LimitNotAccepted"])):
+            self.assertEqual(self.found("add-standby", of("reason", name=lock, lock=lock, reason="LimitNotAccepted", message="", at=30)), expected)
+
+    def test_an_alert_is_a_finding_unless_the_workers_cause_it(self) -> None:
+        self.assertEqual(self.found("restart-postgres", of("alert", name="FencedLockStoreUnreachable")), ["paged"])
+        self.assertEqual(self.found("restart-postgres", of("alert", name="FencedLockWritesRefused")), [])
 
     def test_a_verdict_must_return_unless_faults_were_injected(self) -> None:
         awaited = of("verdict-awaited", reason="ProofVoid")
@@ -133,6 +127,7 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(fell, restored, recovered, keyed_alarm), ["false-alarm"])
 
     def test_a_rollback_event_needs_a_fault_that_can_lower_that_fence(self) -> None:
+        self.assertEqual(self.found({"what": "step", "fault": "crash-postgres"}, of("announced", reason="FailoverRecovered")), ["false-alarm"])
         alarm = of("announced", reason="FenceRolledBack")
         for fault, found in (("fail-over", []), ("crash-redis", ["false-alarm"]), ("kill-operator", ["false-alarm"])):
             self.assertEqual(self.found({"what": "step", "fault": fault}, alarm), found)
@@ -313,36 +308,44 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(of("snapshot-refused", is_early=True)), [])
         self.assertEqual(self.found(of("snapshot-refused", is_early=False)), ["kept-out"])
 
-    def test_a_failover_may_forget_a_take_only_if_the_lock_was_not_enforced(self) -> None:
-        def found(before: str, after: str, *later: Event) -> list[str]:
-            verdicts = [{"what": "status", "lock": "i", "verdict": verdict} for verdict in (before, after)]
-            return self.found(verdicts[0], took(1, 1), {"what": "replica-lost", "server": 1}, verdicts[1], took(1, 2), took(1, 3), *later)
+    def test_a_promoted_replica_admits_no_earlier_claim_and_repeats_no_epoch(self) -> None:
+        before = [took(1, 1), took(1, 2)]
+        self.assertEqual(self.found(*before, took(2, 1_000_002), wrote(2, 1_000_002)), [])
+        self.assertEqual(self.found(*before, wrote(2, 1)), ["stale-write"])
+        self.assertEqual(self.found(*before, wrote(2, 2)), ["stale-write"], "even that of the last owner")
+        self.assertEqual(self.found(*before, took(2, 2), wrote(2, 2)), ["epoch-repeated"])
 
-        self.assertEqual(found("Enforced", "Enforced", wrote(2, 3), took(2, 4) | {"at": 2.0}), [], "the replica had everything")
-        self.assertEqual(found("Enforced", "RiskAccepted", wrote(2, 1)), ["false-green"])
-        self.assertEqual(found("Enforced", "RiskAccepted", took(2, 2), wrote(2, 2)), ["epoch-repeated"])
-        self.assertEqual(found("RiskAccepted", "Enforced", wrote(2, 1), took(2, 2) | {"at": 2.0}), [])
+    def test_a_later_take_of_its_key_refuses_a_claim_on_one_server(self) -> None:
+        before = [took(1, 1), took(1, 2)]
+        self.assertEqual(self.found(*before, wrote(1, 1)), ["stale-write"])
+        self.assertEqual(self.found(*before, wrote(1, 1) | {"sent": 0.0}), [], "it began before the take was acknowledged")
+        self.assertEqual(self.found(*before, wrote(1, 1) | {"report": 2}), [], "another key")
 
-    def test_a_lock_must_not_become_enforced_by_losing_its_replica(self) -> None:
-        def found(verdict: str) -> list[str]:
-            before, after = ({"what": "status", "lock": "i", "verdict": one} for one in ("RiskAccepted", verdict))
-            return self.found(before, took(1, 1), {"what": "replica-lost", "server": 1}, after, took(1, 2), {"what": "promoted", "server": 1}, wrote(2, 1))
+    def test_a_rollback_excuses_no_write_of_a_former_owner(self) -> None:
+        restored = [{"what": "restored", "server": "restore-postgres", "is_unaided": True}, of("mark", life=1, epoch=2, n=3)]
+        self.assertEqual(self.found(*TWO, *restored, accepted([1, 3, 1, "x"], [4, 5, 2, "y"]) | {"life": 1}), [])
+        self.assertEqual(self.found(*TWO, *restored, accepted([1, 4, 1, "x"]) | {"life": 1}), ["false-green"])
 
-        self.assertEqual((found("Enforced"), found("RiskAccepted")), (["false-green"], []))
+    def test_epochs_repeat_only_until_the_operator_has_seen_the_rollback(self) -> None:
+        take = checked("checked-take", report=1, epoch=3, former_rows=0)
+        again, restored = take | {"life": 1}, {"what": "restored", "server": "restore-postgres", "is_unaided": True}
+        self.assertEqual(self.found(take, restored, again, {"what": "recovered"}), [])
+        self.assertEqual(self.found(take, restored, {"what": "recovered"}, again), ["epoch-repeated"])
+        self.assertEqual(self.found(take, restored | {"is_unaided": False}, again), ["epoch-repeated"])
 
-    def test_only_a_failover_calls_for_a_recovery(self) -> None:
-        asks: Event = {"what": "boundary", "boundary": "pg-a", "verdict": "Unproven", "reason": "RecoveryRequired", "at": 0.0}
-        self.assertEqual(self.found({"what": "step", "fault": "crash-postgres"}, asks), ["false-alarm"])
-        self.assertEqual(self.found({"what": "step", "fault": "fail-over"}, asks), [])
-        self.assertEqual(self.found(of("promotion-unnoticed", verdict="Enforced")), ["promotion-unnoticed"])
+    def test_what_the_harness_saw_after_a_rollback_is_found(self) -> None:
+        for event, rule in (
+            (of("load-failed", why="FL001"), "restore-broken"),
+            (of("restore-unnoticed", verdict="Enforced"), "restore-unnoticed"),
+            (of("voided-claim-admitted", claim="1@x"), "stale-write"),
+            (of("old-ticket-accepted", claim="1@x"), "superseded"),
+            (of("hold-disturbed", claim="1@x", why="FL002"), "hold-disturbed"),
+        ):
+            self.assertEqual(self.found(event), [rule])
 
-    def test_an_accepted_failover_risk_excuses_nothing_on_one_server(self) -> None:
-        lost: list[Event] = [{"what": "status", "lock": "i", "verdict": "RiskAccepted"}, {"what": "replica-lost", "server": 1}, took(1, 1), took(1, 2)]
-        self.assertEqual(self.found(*lost, wrote(1, 1)), ["stale-write"])
-        self.assertEqual(self.found(*lost, took(2, 2), wrote(2, 1)), ["stale-write"])
-        self.assertEqual(self.found(*lost, took(1, 2)), ["epoch-repeated"])
-        self.assertEqual(self.found(*lost, wrote(1, 1) | {"sent": 0.0}), [], "it began before the take was acknowledged")
-        self.assertEqual(self.found(*lost, wrote(1, 1) | {"report": 2}), [], "another key")
+    def test_no_failover_needs_a_command(self) -> None:
+        asks = of("boundary", verdict="Unproven", reason="RecoveryRequired")
+        self.assertEqual(self.found({"what": "step", "fault": "fail-over"}, asks), ["false-alarm"])
 
     def test_a_former_owner_that_stays_admitted_after_a_takeover_is_found(self) -> None:
         takeover, write = of("taken-over", epoch=2, at=10.0), of("tried", epoch=1, holder="x", sent=30.0)
@@ -454,9 +457,9 @@ class Schedule(unittest.TestCase):
         self.assertNotEqual(list(schedule(7, 50)), list(schedule(8, 50)))
 
     def test_extra_faults_leave_the_others_unchanged(self) -> None:
-        steps = list(schedule(7, 2000, has_extras=True))
+        steps = list(schedule(7, 10_000, has_extras=True))
         self.assertEqual({step.extra for step in steps}, {*EXTRA_FAULTS, *SLOW_FAULTS})
-        self.assertEqual([replace(step, extra="") for step in steps], list(schedule(7, 2000)))
+        self.assertEqual([replace(step, extra="") for step in steps], list(schedule(7, 10_000)))
 
     def test_the_locks_with_checked_transactions_change_no_schedule(self) -> None:
         self.assertEqual(list(schedule(7, 200, True, ALL_LOCKS + CHECKED_LOCKS)), list(schedule(7, 200, True, ALL_LOCKS)))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import NoReturn
 
@@ -88,17 +88,27 @@ class WebTier:
     def __init__(self, history: History, lock: str, connect: Callable[[], Session]) -> None:
         self._history, self._lock, self._connect = history, lock, connect
         self._writes = 0
+        self._writing = threading.Lock()
         threading.Thread(target=self._serve, daemon=True).start()
 
     def _serve(self) -> NoReturn:
         while True:
             try:
-                for _ in self._connect():
+                session = self._connect()
+                while True:
+                    with self._writing:
+                        next(session)
                     self._writes += 1
                     time.sleep(PAUSE_SECONDS)
             except (Failed, Stale) as error:
                 self._history.add("web-refused" if isinstance(error, Stale) else "failed", lock=self._lock, why=str(error)[:400])
                 time.sleep(0.5)
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Writes nothing meanwhile, as during the load of a dump."""
+        with self._writing:
+            yield
 
     def await_progress(self) -> None:
         """Waits for the next write, and records a timeout."""

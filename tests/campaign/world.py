@@ -11,7 +11,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from dataclasses import asdict, dataclass
 from functools import partial
@@ -21,7 +21,6 @@ from typing import Any
 
 from campaign import conditional, ledger, ordered, web
 from campaign.alerts import Prometheus, fetch
-from campaign.cascade import await_recoveries, postgres_boundaries
 from campaign.checked import CheckedLock
 from campaign.checker import PATIENCE, RESTLESS, patience
 from campaign.controller import Controller
@@ -93,7 +92,7 @@ class World:
         self.present = Release(spoil(present.program, PROGRAM[defect], self.folder), present.chart) if defect in PROGRAM else present
         self.release = older or self.present
         self.scaffold = Scaffold(self.release.program) if is_routine else None
-        """Only a routine run has this. It also has Patroni and Prometheus, and operators that elect a leader as the chart's do."""
+        """Only a routine run has this. It also has Prometheus, and operators that elect a leader as the chart's do."""
         self.prometheus: Prometheus | None = None
         self.metrics_ports = [port() for _ in range(OPERATORS)]
         self.all_locks = list(locks)
@@ -121,7 +120,7 @@ class World:
 
     # --- Its beginning
 
-    def begin(self, has_web: bool) -> None:
+    def begin(self, has_web: bool, has_patroni: bool) -> None:
         """Starts everything, and waits until every lock is enforced. `has_web` adds web tiers to Redis and the API server."""
         self.plane = Plane(self.tools, self.folder / "plane", self.logs)
         self.admin = self.folder / "admin.json"
@@ -130,11 +129,9 @@ class World:
         # For faults: the API server may be away because of another one.
         self.quick = Kube(self.admin, timeout=1)
         place = self.folder / "postgres", self.logs, self.relay
-        self.database = Patroni(*place, self.plane.etcd) if self.scaffold else Database(*place)
-        monitoring = f"grant {self.scaffold.monitoring_role if self.scaffold else 'pg_read_all_stats'} to fencedlock"
+        self.database = Patroni(*place, self.plane.etcd) if has_patroni else Database(*place)
         setups = {ORDERED_LOCK: ordered.SETUP, CONDITIONAL_LOCK: conditional.SETUP}
-        grants = [] if self.defect == "standbys-hidden" else [monitoring]
-        self.database.begin([*grants, *(tables(lock) + setup for lock, setup in setups.items() if lock in self.locks)])
+        self.database.begin(tables(lock) + setup for lock, setup in setups.items() if lock in self.locks)
         with self.database.admin() as admin:
             ledger.prepare(admin, self.print("ledger", ledger.declaration(OPERATES), "--namespace", NAMESPACE, "--writer-role", "ledger_app"))
         users = self.print("guard", boundary("redis-b"), "--operator-role", "fencedlock").splitlines()
@@ -410,19 +407,19 @@ class World:
         if self.mysql:
             self.mysql.copy()
 
-    def restore(self, what: str, is_promotion: bool = False) -> None:
-        """Stops the writers, restores a server from its copy, recovers, and starts the writers: docs/recover.md.
+    def begin_life(self, what: str, is_unaided: bool = False) -> None:
+        """Records that a server is about to go back. With `is_unaided`, nobody will run a command."""
+        self.observer.life += 1
+        self.history.add("restored", server=what, is_unaided=is_unaided)
 
-        With `is_promotion`, the copy is a cascading standby, and the operators have to recover by themselves.
-        """
+    def restore(self, what: str, go_back: Callable[[], None] | None = None) -> None:
+        """Stops the writers, restores a server from its copy or by `go_back`, recovers, and starts the writers: docs/recover.md."""
         self.stop_workers()
-        recoveries = {name: self.observer.recoveries[name] for name in postgres_boundaries(self)}
         with self.observer.looks:
             self.write_down()
-            self.observer.life += 1
-            self.history.add("restored", server=what)
-            if is_promotion:
-                self.database.promote_cascading_standby()
+            self.begin_life(what)
+            if go_back:
+                go_back()
             elif what == "restore-postgres":
                 self.database.restore()
             elif what == "restore-redis":
@@ -438,15 +435,9 @@ class World:
                     self.start_operator(one)
             self.faults.repair_logins()
             locks = list(self.boundaries if what == "restore-etcd" else self.locks)
-            if is_promotion:
-                await_recoveries(self, recoveries)
-                with suppress(Timeout):
-                    until("the recovered locks to be enforced", partial(self.is_enforced, [lock for lock in LOCKS if lock in locks]), PATIENCE)
-            elif self.defect != "restore-without-recover":
-                self.recover([*locks, *self.keyed_locks])
-            for lock, restorable in self.restorable_locks.items():
-                if not is_promotion or lock != CHECKED_MYSQL_LOCK:
-                    restorable.try_restored_claims()
+            self.recover([*locks, *self.keyed_locks])
+            for restorable in self.restorable_locks.values():
+                restorable.try_restored_claims()
             for lock in locks:
                 epoch: int = self.kube.call("GET", path_of("fencedlocks", lock))["status"]["epoch"]
                 until(f"the epoch of {lock} to be seen", partial(self.observer.has_seen, lock, epoch))
@@ -468,54 +459,13 @@ class World:
     def recover(self, locks: list[str], is_repeat: bool = False) -> None:
         """Runs `fencedlock recover` for each lock."""
         for lock, (code, output) in self.run_for(["recover", "--yes"], locks).items():
-            # The command asks to be run again if the replica that did not finish the drain still withholds its proof, if the operator
-            # noticed the new primary only after the floor was raised, or if a standby is missing.
-            causes = ["RecoveryRequired", "FailoverMayForget", "ProofPending"]
-            if code == 1 and any(cause in output for cause in causes) and not is_repeat:
+            # The command asks to be run again if the replica that did not finish the drain still withholds its proof.
+            if code == 1 and "ProofPending" in output and not is_repeat:
                 self.history.add("recover-repeated", lock=lock)
-                self.run_for(["forget-standby"], self._requests()[0] & {lock})
                 self.recover([lock], is_repeat=True)
             # With a defect the product may know that it cannot prove its guard.
             elif code and self.defect not in PROGRAM:
                 raise Timeout(f"`fencedlock recover {lock}` ended with {code}: {output}")
-
-    def _requests(self) -> tuple[set[str], set[str]]:
-        """The locks whose boundaries ask for `fencedlock forget-standby`, and those that ask for `fencedlock recover`."""
-        missing, lossy = set(), set()
-        with suppress(Unreachable, Refused):
-            for item in self.kube.call("GET", path_of("writeboundaries"))["items"]:
-                known, lock = item.get("status", {}).get("replication", {}), item["spec"]["lockRef"]["name"]
-                if any(standby["state"] == "Missing" for standby in known.get("standbys", [])):
-                    missing.add(lock)
-                if item.get("status", {}).get("reason") == "RecoveryRequired":
-                    lossy.add(lock)
-        return missing, lossy
-
-    def run_requested_commands(self) -> bool:
-        """Does what the statuses ask a team to do after a failover, and returns whether there was anything.
-
-        The standby is synchronous, but an operator may have seen it last while it caught up or had two connections, or never. A command that
-        fails leaves its request in the status, for the next call.
-        """
-        missing, lossy = self._requests()
-        if self.scaffold or self.defect == "restore-without-recover" or not missing | lossy:
-            return False
-        self.run_for(["forget-standby"], missing)
-        keyed = [self.keyed_locks[lock] for lock in lossy if lock in self.keyed_locks]
-        for one in keyed:
-            one.stop()
-        for (lock, _), worker in self.workers.items():
-            if lock in lossy:
-                worker.kill()
-        codes = {lock: code for lock, (code, _) in self.run_for(["recover", "--yes"], lossy).items()}
-        self.history.add("requested-commands", forgot=sorted(missing), recovered=codes)
-        for lock, restorable in self.restorable_locks.items():
-            if codes.get(lock) == 0:
-                restorable.try_restored_claims()
-        for one in keyed:
-            one.start()
-        self.replace_workers()
-        return True
 
     # --- Its calm, and its end
 
@@ -543,7 +493,6 @@ class World:
         for tier in self.web_tiers:
             tier.await_progress()
         self.record_busiest_status()
-        self.run_requested_commands()
 
     def is_owner(self, lock: str, epoch: int, holder: str) -> bool:
         """Whether a claim is that of the lock's present owner. A status shows the ordered lock's owner only as of the last proof, so etcd is asked."""
@@ -600,12 +549,8 @@ class World:
             return not waits
 
         if not self.defect:
-            # The operators may notice a failover of the last steps only now. Each command restarts the wait.
-            for _ in range(4):
-                with suppress(Timeout):
-                    until("every lock to be enforced", lambda: is_settled() or not self.scaffold and any(self._requests()), PATIENCE)
-                if not self.run_requested_commands():
-                    break
+            with suppress(Timeout):
+                until("every lock to be enforced", is_settled, PATIENCE)
             for keyed in self.keyed_locks.values():
                 keyed.await_enforced()
         self.history.add("end", waits=waits)
