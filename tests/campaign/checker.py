@@ -152,16 +152,21 @@ def untried(events: list[Event]) -> list[Finding]:
 
 
 def accused(events: list[Event]) -> list[Finding]:
-    """A probe of the operator got in. Either the guard is broken, or it is accused wrongly. A table that was just replaced does accept probes."""
+    """A probe of the operator got in. Either the guard is broken, or it is accused wrongly. A table that was just replaced does accept probes, and so does one
+    whose trigger a dump has dropped.
+    """
     first: dict[str, Event] = {}
     expected_until: dict[str, float] = {}
+    loaded_until = -math.inf
     for event in events:
-        if event["what"] == "step" and event.get("extra") == "swap-table":
+        if event["what"] in ("load-began", "load-ended"):
+            loaded_until = math.inf if event["what"] == "load-began" else event["at"] + PATIENCE
+        elif event["what"] == "step" and event.get("extra") == "swap-table":
             expected_until[f"pg-{event['lock']}"] = math.inf
         elif event["what"] == "unguarded":
             # The replica that found it repeats its finding until it has examined the boundary again.
             expected_until[event["boundary"]] = event["at"] + PATIENCE
-        elif event["what"] == "boundary" and event["reason"] == "ProbeFailed" and event["at"] > expected_until.get(event["boundary"], -math.inf):
+        elif event["what"] == "boundary" and event["reason"] == "ProbeFailed" and event["at"] > max(expected_until.get(event["boundary"], -math.inf), loaded_until):
             first.setdefault(event["boundary"], event)
     return [Finding("violated", name.partition("-")[2], f"the operator says that a probe of its own got into {name}", [event]) for name, event in first.items()]
 

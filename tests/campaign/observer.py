@@ -43,8 +43,6 @@ class Observer:
         self._leases: dict[str, tuple[str | None, str | None]] = {}
         self._counters: dict[str, int] = {}
         self._announced: set[str] = set()
-        self.recoveries: Counter[str] = Counter()
-        """The number of Events FailoverRecovered of each lock."""
         self._reasons: dict[str, set[str]] = {}
         statuses_and_leases = ("fencedlocks", "status", self._lock), ("writeboundaries", "status", self._boundary), ("leases", "spec", self._lease)
         for follows in (*statuses_and_leases, ("events", "", self._event)):
@@ -126,8 +124,6 @@ class Observer:
             return
         if reason in ("FailoverRecovered", "FenceRolledBack", "WritesRefused"):
             self._history.add("announced", lock=subject.partition("-")[2], boundary=subject, reason=reason, note=event["message"][:160])
-        if reason == "FailoverRecovered":
-            self.recoveries[subject.partition("-")[2]] += 1
 
     def _lease(self, name: str, spec: Object) -> None:
         told = (spec.get("holderIdentity"), spec.get("acquireTime"))

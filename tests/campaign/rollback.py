@@ -24,6 +24,9 @@ from campaign.writers import Failed, Owner, Postgres, Stale, connect
 if TYPE_CHECKING:
     from campaign.world import World
 
+RECOVERY_MARGIN = 1_000_000
+"""The epochs that a recovery skips at least."""
+
 LATE_HOLDER = "late"
 """A worker of the ordered lock that stalled before its take, until the takes of its successors were lost."""
 
@@ -101,7 +104,7 @@ class Rollback:
         locks = [lock for lock in (POSTGRES_LOCKS if server == "postgres" else MYSQL_LOCKS) if lock in world.all_locks]
         self._locks = [lock for lock in locks if lock in world.locks]
         self._keyed = {lock: world.restorable_locks[lock] for lock in locks if lock in world.restorable_locks}
-        self._needs_recovery = [ORDERED_LOCK] if ORDERED_LOCK in locks and not is_unseen else []
+        self._needs_recovery = [ORDERED_LOCK] if ORDERED_LOCK in locks else []
 
         world.faults.end()
         migrations.await_ended()
@@ -130,7 +133,10 @@ class Rollback:
                 world.run_for(["recover", "--yes"], waiting)
 
         def load() -> None:
-            if errors := dump.load(before_rows):
+            world.history.add("load-began")
+            errors = dump.load(before_rows)
+            world.history.add("load-ended")
+            if errors:
                 world.history.add("load-failed", lock=[*self._locks, *self._keyed][0], why=errors[:1000])
 
         self.carry_out(load, is_dump=True)
@@ -143,7 +149,7 @@ class Rollback:
             keyed.await_progress()
         world.stop_workers()
         owners = {lock: world.owners(lock)[-30:] for lock in self._locks}
-        recoveries = {lock: world.observer.recoveries[lock] for lock in self._needs_recovery}
+        epochs = {lock: world.observer.locks[lock]["epoch"] for lock in self._needs_recovery}
 
         with world.observer.looks:
             world.write_down()
@@ -156,8 +162,8 @@ class Rollback:
                 late = self._try_former_owners(owners)
 
             world.faults.repair_logins()
-            await_recoveries(world, recoveries)
-            if ORDERED_LOCK in recoveries:
+            await_recoveries(world, epochs)
+            if late:
                 world.faults.try_former(ORDERED_LOCK, late)
             world.history.add("recovered")
         world.start_workers()
@@ -220,10 +226,10 @@ class Rollback:
 
 
 def await_recoveries(world: World, before: dict[str, int]) -> None:
-    """Waits until the operators have recovered each of these locks once more than `before`, and records a timeout."""
+    """Waits until the operators have raised each of these locks far above its epoch from `before`, and records a timeout."""
 
     def unrecovered() -> list[str]:
-        return [lock for lock, count in before.items() if world.observer.recoveries[lock] <= count]
+        return [lock for lock, epoch in before.items() if not world.observer.has_seen(lock, epoch + RECOVERY_MARGIN)]
 
     with suppress(Timeout):
         until("the operators to recover the locks", lambda: not unrecovered(), PATIENCE)

@@ -117,6 +117,11 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(swap, guarded, violated | {"at": 61.0}), ["violated"])
         self.assertEqual(self.found(swap | {"lock": "b"}, violated), ["violated"])
 
+    def test_a_probe_may_get_in_while_a_dump_is_loaded(self) -> None:
+        load, violated = [of("load-began"), of("load-ended")], of("boundary", verdict="Violated", reason="ProbeFailed")
+        self.assertEqual(self.found(load[0], violated | {"at": 99.0}), [])
+        self.assertEqual(self.found(*load, violated | {"at": 61.0}), ["violated"])
+
     def test_a_reported_rollback_needs_a_restore_or_a_lost_take(self) -> None:
         alarm = status(2, "y", verdict="Unproven", transitions=1) | {"reason": "StateRolledBack"}
         restored, recovered = {"what": "restored", "server": "restore-etcd"}, {"what": "recovered"}

@@ -463,8 +463,8 @@ class World:
             if code == 1 and "ProofPending" in output and not is_repeat:
                 self.history.add("recover-repeated", lock=lock)
                 self.recover([lock], is_repeat=True)
-            # With a defect the product may know that it cannot prove its guard.
-            elif code and self.defect not in PROGRAM:
+            # With a defect the product may know that it cannot prove its guard. A new guard of a shared table sees no claim until the writers start.
+            elif code and self.defect not in PROGRAM and "NoClaimSeen" not in output:
                 raise Timeout(f"`fencedlock recover {lock}` ended with {code}: {output}")
 
     # --- Its calm, and its end
