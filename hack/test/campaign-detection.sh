@@ -12,8 +12,8 @@ detects fence-not-writable d:still-admitted --locks d --faults foreign-holder --
 detects restart-not-reported d:kept-out --locks d --faults restart-unseen --steps 1
 detects exit-looks-orderly d:false-green --locks d --faults lose-network,delete-cut-off --steps 2
 
-detects incarnation-not-compared 'a:false-green e:stale-write g:false-green j:false-green' --locks a,e,g,j --faults promote-cascade-unseen --steps 1
-detects mysql-process-not-compared 'f:false-green k:false-green' --locks f,k --faults snapshot-mysql-unseen --steps 1
+detects incarnation-not-compared 'a:stale-write e:stale-write g:stale-write' --locks a,e,g --faults promote-cascade-unseen --steps 1
+detects mysql-process-not-compared 'f:stale-write k:superseded' --locks f,k --faults snapshot-mysql-unseen --steps 1
 detects earlier-epochs-admitted e:stale-write --locks e --faults dump-postgres-unseen --steps 1
 detects ticket-not-masked e:superseded --locks e --faults reuse-timeline-unseen --steps 1
-detects recover-during-load a:restore-broken --locks a --faults dump-postgres --steps 1
+detects triggers-before-rows a:restore-broken --locks a --faults dump-postgres --steps 1

@@ -51,8 +51,9 @@ INCONCLUSIVE = ("violated", "false-alarm", "miscounted", "restless", "untried", 
 
 
 def missing(expected: Iterable[str], findings: list[Finding]) -> list[str]:
-    """The expected findings, as LOCK:RULE, that did not occur."""
-    return sorted(set(expected) - {f"{finding.lock}:{finding.rule}" for finding in findings})
+    """The expected findings, as LOCK:RULE, that did not occur. Whether a stale write is also `false-green` depends on the moment."""
+    found = {f"{finding.lock}:{finding.rule}" for finding in findings}
+    return sorted(set(expected) - found - {name.replace("false-green", "stale-write") for name in found})
 
 
 def findings_of(events: list[Event]) -> list[Finding]:

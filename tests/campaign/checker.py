@@ -699,7 +699,9 @@ def growth(events: list[Event]) -> dict[str, list[int]]:
 
 
 def grown(events: list[Event]) -> list[Finding]:
-    """The operator takes more and more."""
+    """The operator takes more and more. In a short run, the first third of its life is only its start."""
+    if len(_of(events, "step")) < ENOUGH:
+        return []
     return [
         Finding("grown", "", f"the operator's {what} grew from {first} to {last}")
         for what, (first, last) in growth(events).items()

@@ -59,7 +59,7 @@ WORLD = {
     "fence-not-writable": "the operators may not update the controller's fence while a stranger holds its Lease",
     "restart-not-reported": "the kubelet does not report that a container has restarted",
     "exit-looks-orderly": "a leader's pod is deleted and ends in the second in which it loses its network",
-    "recover-during-load": "`fencedlock recover` is run before a dump's rows are loaded",
+    "triggers-before-rows": "the guard's triggers are created before a dump's rows are loaded",
     "recover-after-restart": "a script runs `fencedlock recover` after each restart of a database",
     "holder-renamed": "after a reset of its connection, the controller's Lease names a holder that is no pod",
     "claims-expected-from-idle-job": "the keyed lock's boundary expects a claim every minute",

@@ -129,8 +129,8 @@ class Rollback:
 
         def before_rows() -> None:
             await_waiting(world, waiting)
-            if world.defect == "recover-during-load":
-                world.run_for(["recover", "--yes"], waiting)
+            if world.defect == "triggers-before-rows":
+                world.database.try_sql("".join(line for line in dump.script.splitlines() if line.startswith("CREATE TRIGGER")))
 
         def load() -> None:
             world.history.add("load-began")

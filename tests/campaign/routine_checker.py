@@ -32,7 +32,8 @@ STORE_AWAY = NEW_PROOF | {"ActivationFailed", "FenceUnreadable", "GrantHeldBack"
 UNSAFE_STANDBY = {"LimitNotAccepted"}
 
 EXPLAINS = {
-    **dict.fromkeys(("restart-postgres", "switch-postgres"), STORE_AWAY | UNSAFE_STANDBY),
+    # The ordered lock's fence admits no writer until its next take.
+    **dict.fromkeys(("restart-postgres", "switch-postgres"), STORE_AWAY | UNSAFE_STANDBY | {"NotTaken"}),
     **dict.fromkeys(("restart-standby", "add-standby", "replace-standby", "remove-standby"), STORE_AWAY | UNSAFE_STANDBY),
     # The operator cannot fence a replica of Redis that is shutting down, or whose password has just changed.
     **dict.fromkeys(("restart-redis", "switch-redis", "toggle-redis-replica"), STORE_AWAY | UNSAFE_STANDBY),

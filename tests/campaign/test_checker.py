@@ -43,6 +43,7 @@ def wrote(server: int, epoch: int) -> Event:
     return took(server, epoch) | {"what": "wrote", "sent": 1.0}
 
 
+LONG_RUN: list[Event] = [{"what": "step"}] * 100
 RECOVER: list[object] = ["recover", None, None, None]
 GRANTS = [of("granted", epoch=epoch, holder=holder) for epoch, holder in ((1, "x"), (2, "y"))]
 # x owns the lock and writes 1 to 5; then y does.
@@ -407,9 +408,10 @@ class Rules(unittest.TestCase):
 
     def test_an_operator_that_grows_is_found(self) -> None:
         sizes = [{"what": "operator", "pid": 1, "memory": 50, "connections": 20 + 2 * n} for n in range(30)]
-        self.assertEqual(self.found(*sizes), ["grown"])
-        self.assertEqual(self.found(*sizes[:5]), [])
-        self.assertEqual(self.found(*(size | {"pid": n} for n, size in enumerate(sizes))), [], "each is another process")
+        self.assertEqual(self.found(*LONG_RUN, *sizes), ["grown"])
+        self.assertEqual(self.found(*LONG_RUN, *sizes[:5]), [])
+        self.assertEqual(self.found(*sizes), [], "it was only starting")
+        self.assertEqual(self.found(*LONG_RUN, *(size | {"pid": n} for n, size in enumerate(sizes))), [], "each is another process")
 
     def test_a_former_owner_must_not_commit_after_a_checked_take(self) -> None:
         rows = checked("checked-rows", entries=[[1, 1, 1], [1, None, 1], [0, 1, 2], [1, 2, 3]])
@@ -447,7 +449,7 @@ class Rules(unittest.TestCase):
 
     def test_a_burst_of_connections_is_no_growth_and_hides_none(self) -> None:
         def sizes(*connections: int) -> list[Event]:
-            return [{"what": "operator", "pid": 1, "memory": 50, "connections": count} for count in connections]
+            return [*LONG_RUN, *({"what": "operator", "pid": 1, "memory": 50, "connections": count} for count in connections)]
 
         start = [3, 7, *[58] * 8, *[23] * 20]
         self.assertEqual(self.found(*sizes(*start, *[26] * 45, *[47] * 15)), [])

@@ -186,6 +186,9 @@ class World:
         for name in locks:
             status = self.observer.locks.get(name, {})
             best = "RiskAccepted" if name == CONDITIONAL_LOCK else "Enforced"
+            if name == ORDERED_LOCK and status.get("verdict") == best:
+                # Its status may be from a proof between a restart and the next take.
+                continue
             if not status.get("grant") or not is_known and (status["grant"]["state"], status["verdict"]) != ("Active", best):
                 return False
         return True
