@@ -176,8 +176,7 @@ class MySql:
             self.query(f"update fencedlock.guards set key_writers = '\\0shop\\0' where lock_name = '{lock}'")
             self.query(f"replace into fencedlock.check_modes select key_lock, id, {not is_observing} from fencedlock.guards where lock_name = '{lock}'")
         # A row of no incarnation, so the first take begins one.
-        if self.query("show tables from fencedlock like 'active_incarnations'"):
-            self.query("insert ignore into fencedlock.active_incarnations (guard, process, server_id, seal) select id, 0, 0, 0 from fencedlock.guards")
+        self.query("insert ignore into fencedlock.active_incarnations (guard, process, server_id, seal) select id, 0, 0, 0 from fencedlock.guards")
         self.create_procedures()
 
     @contextmanager

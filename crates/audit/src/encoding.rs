@@ -98,7 +98,7 @@ mod tests {
                 [&wide[..], b"\x00\xd8c\x00"].concat(),
                 EncodingError::Replaced,
             ),
-            (b"caf\xe9".to_vec(), EncodingError::NotUtf8),
+            (b"r\xe9sum\xe9".to_vec(), EncodingError::NotUtf8),
         ] {
             let error = decode_string(&file).unwrap_err();
             assert_eq!(error.to_string(), cause.to_string(), "{file:?}");
@@ -109,7 +109,7 @@ mod tests {
     fn source_code_may_be_latin_1_or_contain_unusual_characters() {
         let late_zero = format!("{}\0", " ".repeat(HEAD_BYTES));
 
-        for file in [b"caf\xe9", "\u{fffd}".as_bytes(), late_zero.as_bytes()] {
+        for file in [b"r\xe9sum\xe9", "\u{fffd}".as_bytes(), late_zero.as_bytes()] {
             assert_eq!(decode(file).unwrap(), file);
         }
     }

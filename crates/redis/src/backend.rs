@@ -12,7 +12,7 @@ use fencedlock_store::{
     Handover, Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError,
     Urgency,
     proof::examination::KeepPartial,
-    replication::{ConnectedStandby, Reading, ReplicationLog},
+    replication::{ConnectedStandby, ReplicationLog},
     resolve::ChannelBinding,
     unqueued,
 };
@@ -103,8 +103,7 @@ impl Primary {
 
         Replication {
             server: format!("run {}", self.topology.run_id),
-            is_renamed_by_restart: true,
-            own_name: Some(own_name),
+            own_name,
             standbys: standbys
                 .into_iter()
                 .map(|name| ConnectedStandby { name, is_at_risk })
@@ -585,7 +584,10 @@ impl Backend for Redis {
         Some(self.clone().poll_forever(on_change, on_poll).boxed())
     }
 
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
+    fn replication_after(
+        &self,
+        since: std::time::Instant,
+    ) -> Vec<(std::time::Instant, Replication)> {
         self.replication.after(since)
     }
 }

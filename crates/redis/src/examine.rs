@@ -320,8 +320,7 @@ impl Redis {
             .await;
 
         let replication = primary.replication(!lockouts.failed_nodes.is_empty());
-        self.replication
-            .record(std::time::Instant::now(), replication, None);
+        self.replication.record(replication);
 
         examination.findings.add(
             &FindingReason::NotDurable,

@@ -19,7 +19,7 @@ use super::{
     fence::{Fence, Owner},
     permissions::PermissionReader,
     proof::examination::{Examination, ExamineError},
-    replication::Reading,
+    replication::Replication,
     terminations::Terminated,
     timers::Timers,
 };
@@ -244,7 +244,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
 
     /// What polls and proof attempts have read about the store's replication after the given time, oldest first. Does
     /// not query the store.
-    fn replication_after(&self, _since: Instant) -> Vec<(Instant, Reading)> {
+    fn replication_after(&self, _since: Instant) -> Vec<(Instant, Replication)> {
         Vec::new()
     }
 

@@ -14,7 +14,6 @@ pub mod error;
 pub mod fence;
 
 mod identity;
-pub mod log_position;
 pub mod logins;
 pub mod manual_guard;
 pub(crate) mod permissions;

@@ -9,7 +9,7 @@ const LAST_INCARNATION: u8 = 2;
 
 /// A server with the guard `G`, and a copy of it: a backup, or a standby that lags.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Server<G> {
+pub(super) struct Server<G> {
     pub guard: G,
     copy: G,
     /// The present incarnation. No copy contains it.
@@ -20,7 +20,7 @@ pub struct Server<G> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Event {
+pub(super) enum Event {
     Copy,
     /// A restart or a switchover, which loses nothing.
     Restart,
@@ -30,7 +30,7 @@ pub enum Event {
     LoadDump,
 }
 
-pub const EVENTS: [Event; 4] = [
+pub(super) const EVENTS: [Event; 4] = [
     Event::Copy,
     Event::Restart,
     Event::StartFromCopy,
@@ -38,7 +38,7 @@ pub const EVENTS: [Event; 4] = [
 ];
 
 impl<G: Copy + PartialEq> Server<G> {
-    pub fn apply(&mut self, event: Event) -> Option<()> {
+    pub(super) fn apply(&mut self, event: Event) -> Option<()> {
         (self.here < LAST_INCARNATION).then_some(())?;
         if event == Event::Copy {
             self.copy = self.guard;
@@ -57,7 +57,7 @@ impl<G: Copy + PartialEq> Server<G> {
     }
 }
 
-pub fn assert_properties<M>(model: M)
+pub(super) fn assert_properties<M>(model: M)
 where
     M: Model + Send + Sync + 'static,
     M::State: Clone + Debug + Hash + PartialEq + Send + Sync,
@@ -68,7 +68,7 @@ where
     checker.assert_properties();
 }
 
-pub fn assert_violates<M>(model: M, property: &'static str)
+pub(super) fn assert_violates<M>(model: M, property: &'static str)
 where
     M: Model + Debug + Send + Sync + 'static,
     M::State: Clone + Debug + Hash + PartialEq + Send + Sync,

@@ -207,7 +207,7 @@ pub struct WriteBoundaryStatus {
     /// `checkedAt`. The condition `WritersListed` says whether they were checked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unlisted_writers: Option<UnlistedWriters>,
-    /// What the operator remembers about the standbys and promotions of a PostgreSQL, MySQL or Redis server.
+    /// What the operator remembers about the replicas of a Redis server, and a pending recovery of any database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationStatus>,
     /// The writes that a SQL guard in mode Enforce has refused, in groups by cause. The latest come first.

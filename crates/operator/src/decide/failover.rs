@@ -1,5 +1,4 @@
-//! The rule for promotions and the recovery from them, for every kind of store (docs/development/design.md, Standbys and
-//! promotions). Pure.
+//! The recovery after a store has lost commits (docs/development/design.md, Incarnations, and Standbys and promotions). Pure.
 //!
 //! [`observe`] adds a backend's reading to what is remembered, [`settle`] applies what has happened since, and [`apply`]
 //! turns the result into findings.
@@ -20,11 +19,7 @@ use fencedlock_rules::findings::{
     finding::{Finding, FindingReason, Obstacle},
     recorded_findings,
 };
-use fencedlock_store::{
-    Recovery, Replication,
-    proof::default_limit,
-    replication::{Continuity, Reading},
-};
+use fencedlock_store::{Recovery, Replication, proof::default_limit};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
@@ -110,11 +105,10 @@ pub(crate) enum Recoverer {
 /// Adds a reading.
 pub(crate) fn observe(
     known: &mut ReplicationStatus,
-    reading: &Reading,
+    primary: &Replication,
     lock: &LockFacts,
     now: Timestamp,
 ) {
-    let primary = &reading.replication;
     let server = name_for_status(&primary.server);
     let former = known
         .server
@@ -122,28 +116,16 @@ pub(crate) fn observe(
         .filter(|former| *former != server);
 
     if let Some(former) = former {
-        if !has_kept_commits(known, &former, reading) {
+        if is_at_risk(known) {
             let cause = format!(
                 "the primary changed from {former} to {server}, which may lack the last commits of the former one"
             );
             require_recovery(known, cause, lock);
         }
-        standbys::remove_promoted(&mut known.standbys, primary, now);
-    } else if reading.continuity == Continuity::Behind {
-        require_recovery(
-            known,
-            "the database went back to an earlier position of its log".to_owned(),
-            lock,
-        );
+        standbys::remove_promoted(&mut known.standbys, primary);
     }
 
     standbys::observe(&mut known.standbys, primary, now);
-}
-
-/// Whether a new primary is known to have every commit of the `former` one.
-fn has_kept_commits(known: &ReplicationStatus, former: &str, reading: &Reading) -> bool {
-    let continues = matches!(&reading.continuity, Continuity::Continues(server) if name_for_status(server) == former);
-    !is_at_risk(known) && (continues || reading.replication.is_renamed_by_restart)
 }
 
 /// Records that a fence that the workers move has fallen from epoch `from`. Later takes hide that, but the epochs may repeat,

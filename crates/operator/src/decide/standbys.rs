@@ -1,6 +1,6 @@
 //! What the operator remembers about a store's standbys (docs/development/design.md, Standbys and promotions). Pure.
 //!
-//! A standby's disconnection changes no verdict: a synchronous one is forgotten at once, and an asynchronous one keeps the
+//! A standby's disconnection changes no verdict: a safe one is forgotten at once, and any other keeps the
 //! limit `FailoverMayForget` for a day. Start with [`observe`].
 
 use fencedlock_core::{
@@ -22,12 +22,8 @@ pub(super) const UNNAMED: &str = "(unnamed)";
 
 /// How long an asynchronous standby is remembered after it has disconnected.
 const MEMORY: SignedDuration = SignedDuration::from_hours(24);
-/// How long a standby that is expected to leave is remembered. A synchronous standby is made asynchronous just before it
-/// is stopped, and the standby that was promoted never connects again.
+/// How long a standby that is expected to leave is remembered. A safe one becomes unreachable just before it disconnects.
 const GRACE: SignedDuration = SignedDuration::from_secs(40);
-
-/// How long a primary may list a standby twice after it has reconnected: PostgreSQL's `wal_sender_timeout`, and a poll.
-const DEAD_CONNECTION: SignedDuration = SignedDuration::from_secs(70);
 
 /// Updates the remembered standbys from a reading of the primary.
 pub(super) fn observe(standbys: &mut Vec<Standby>, reading: &Replication, now: Timestamp) {
@@ -39,7 +35,6 @@ pub(super) fn observe(standbys: &mut Vec<Standby>, reading: &Replication, now: T
             standby.forget_at = match before.map(|before| (before.state, before.forget_at)) {
                 Some((StandbyState::Safe, _)) => Some(after(now, GRACE)),
                 Some((StandbyState::AtRisk, forget_at)) => forget_at,
-                None if standby.name.contains(" #") => Some(after(now, DEAD_CONNECTION)),
                 _ => None,
             };
         }
@@ -98,25 +93,10 @@ fn missing(name: String, now: Timestamp) -> Standby {
     }
 }
 
-/// Removes the new primary from the standbys. If it reports no known name, each standby that is at risk gets a grace
-/// period, and the one that does not connect again is taken to be the new primary.
-pub(super) fn remove_promoted(standbys: &mut Vec<Standby>, primary: &Replication, now: Timestamp) {
-    let own_name = primary.own_name.as_deref().map(name_for_status);
-    // Of several with one name, the last has the highest number.
-    let promoted = standbys
-        .iter()
-        .rposition(|standby| standby.name.split(" #").next() == own_name.as_deref());
-
-    if let Some(index) = promoted {
-        standbys.remove(index);
-    } else if !primary.is_renamed_by_restart {
-        for standby in standbys
-            .iter_mut()
-            .filter(|standby| standby.state == StandbyState::AtRisk)
-        {
-            standby.forget_at = Some(after(now, GRACE));
-        }
-    }
+/// Removes the new primary from the standbys.
+pub(super) fn remove_promoted(standbys: &mut Vec<Standby>, primary: &Replication) {
+    let own_name = name_for_status(&primary.own_name);
+    standbys.retain(|standby| standby.name != own_name);
 }
 
 /// Forgets the standbys whose time is over, and returns the names of those that were missing. `latest` is the last reading
@@ -155,26 +135,17 @@ pub(super) fn is_at_risk(standby: &Standby) -> bool {
     standby.state != StandbyState::Safe
 }
 
-/// The standbys of a reading. The repetitions of a name are numbered, so that the loss of one of them shows.
+/// The standbys of a reading.
 fn connected(reading: &Replication) -> Vec<Standby> {
-    let mut names = Vec::new();
-    let mut standbys = Vec::new();
-    for standby in &reading.standbys {
-        let name = name_for_status(&standby.name);
-        let numbered = match names.iter().filter(|earlier| **earlier == name).count() {
-            0 => name.clone(),
-            repetitions => format!("{name} #{}", repetitions + 1),
-        };
+    let standbys = reading.standbys.iter().map(|standby| {
         let state = if standby.is_at_risk {
             StandbyState::AtRisk
         } else {
             StandbyState::Safe
         };
-
-        names.push(name);
-        standbys.push(Standby::new(numbered, state));
-    }
-    standbys
+        Standby::new(name_for_status(&standby.name), state)
+    });
+    standbys.collect()
 }
 
 pub(super) fn name_for_status(name: &str) -> String {

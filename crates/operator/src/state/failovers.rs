@@ -7,10 +7,7 @@ use std::{
 };
 
 use fencedlock_core::api::{ReplicationStatus, WriteBoundary};
-use fencedlock_store::{
-    Replication,
-    replication::{Continuity, Reading},
-};
+use fencedlock_store::Replication;
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 
@@ -39,15 +36,13 @@ struct Memory {
     recorded: Option<ReplicationStatus>,
     /// The readings that changed `known` since the last status write. They are applied again if another replica
     /// writes first.
-    unwritten: Vec<Reading>,
+    unwritten: Vec<Replication>,
     /// The Events for the changes since the last status write that no reading caused.
     events: Vec<EventDraft>,
     /// The last reading that was applied.
     latest: Option<Replication>,
     /// The time of that reading.
     read_until: Instant,
-    /// When this process saw a recovery that another one had recorded. It explains a loss that the next reading shows.
-    loss_known_at: Option<Instant>,
     lock: LockFacts,
     progress: Progress,
     deleted_at: Option<Instant>,
@@ -74,7 +69,6 @@ impl Memory {
             events: Vec::new(),
             latest: None,
             read_until: Instant::now(),
-            loss_known_at: None,
             lock: LockFacts::default(),
             progress: Progress::default(),
             deleted_at: None,
@@ -91,9 +85,6 @@ impl Memory {
 
             self.known = recorded.clone();
             self.events.clear();
-            if recorded.recovery.is_some() {
-                self.loss_known_at = Some(Instant::now());
-            }
 
             // A reading of the former primary is older than the promotion that the other process has seen.
             let former = self.recorded.as_ref().map(|before| &before.server);
@@ -101,7 +92,7 @@ impl Memory {
                 .filter(|former| **former != recorded.server)
                 .and_then(Option::as_ref);
             self.unwritten
-                .retain(|reading| Some(&reading.replication.server) != former);
+                .retain(|reading| Some(&reading.server) != former);
 
             for reading in self.unwritten.clone() {
                 self.observe(&reading);
@@ -116,12 +107,8 @@ impl Memory {
         self.recorded = recorded.cloned();
     }
 
-    fn observe(&mut self, reading: &Reading) {
-        let mut reading = reading.clone();
-        if self.loss_known_at.is_some() && reading.continuity == Continuity::Behind {
-            reading.continuity = Continuity::Unknown;
-        }
-        failover::observe(&mut self.known, &reading, &self.lock, Timestamp::now());
+    fn observe(&mut self, reading: &Replication) {
+        failover::observe(&mut self.known, reading, &self.lock, Timestamp::now());
     }
 
     fn recoverer(&self) -> Option<Recoverer> {
@@ -190,7 +177,7 @@ impl Failovers {
     pub(crate) fn update(
         &self,
         key: &ObjectKey,
-        readings_after: impl FnOnce(Instant) -> Vec<(Instant, Reading)>,
+        readings_after: impl FnOnce(Instant) -> Vec<(Instant, Replication)>,
     ) -> Option<(ReplicationStatus, Option<Recoverer>)> {
         let mut all = self.0.lock();
         let memory = all.get_mut(key)?;
@@ -198,9 +185,8 @@ impl Failovers {
         for (at, reading) in readings_after(memory.read_until) {
             let before = memory.known.clone();
             memory.observe(&reading);
-            memory.latest = Some(reading.replication.clone());
+            memory.latest = Some(reading.clone());
             memory.read_until = at;
-            memory.loss_known_at.take_if(|known_at| *known_at <= at);
 
             if memory.known != before {
                 if memory.unwritten.len() == MAX_UNWRITTEN {
@@ -261,7 +247,8 @@ impl Failovers {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
+    use fencedlock_core::api::BoundaryType;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::decide::{
@@ -350,7 +337,7 @@ mod tests {
         second.read(&object, "p sync a");
         let early = Instant::now();
         assert_eq!(
-            first.read(&object, "a<p sync").reconcile(&mut object),
+            first.read(&object, "a sync").reconcile(&mut object),
             (true, String::new())
         );
 
@@ -364,20 +351,45 @@ mod tests {
     #[test]
     fn two_replicas_that_see_one_loss_void_the_claims_once() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
+        object.spec.type_ = BoundaryType::Postgres;
+        let key = key_of(&object);
         let floor = |replica: &Replica| {
-            let known = replica.0.get(&key_of(&self::object())).unwrap();
-            known.recovery.unwrap().continues_above
+            replica
+                .0
+                .get(&key)
+                .unwrap()
+                .recovery
+                .unwrap()
+                .continues_above
+                .unwrap()
         };
-        second.read(&object, "p sync");
-        first.read(&object, "p sync").read(&object, "p! sync");
-        first.reconcile(&mut object);
 
-        second.read(&object, "p! sync");
+        first.reconcile(&mut object);
+        first.0.fence_rolled_back(&key, 9);
+        first.reconcile(&mut object);
+        second.reconcile(&mut object);
+        second.0.fence_rolled_back(&key, 9);
         assert_eq!(floor(&second), floor(&first));
 
         // A further loss may have taken the epochs above that floor with it.
-        second.read(&object, "p! sync");
-        assert!(floor(&second) > floor(&first));
+        first.0.fence_rolled_back(&key, floor(&first));
+        assert!(floor(&first) > floor(&second));
+
+        // The other replica has finished the recovery.
+        object.status.as_mut().unwrap().replication = None;
+        assert_eq!(second.reconcile(&mut object), (false, String::new()));
+    }
+
+    #[test]
+    fn the_stored_standbys_of_a_sql_database_are_dropped() {
+        let stored = json!({"replication": {"standbys": [{"name": "a", "state": "Missing"}], "recovery": {"cause": "c"}}});
+        let mut object = boundary(None, &stored);
+        object.spec.type_ = BoundaryType::Postgres;
+
+        assert_eq!(
+            Replica::default().reconcile(&mut object),
+            (true, "recover".into())
+        );
     }
 
     #[test]

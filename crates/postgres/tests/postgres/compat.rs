@@ -288,7 +288,7 @@ async fn a_dump_from_before_the_upgrade_is_restored_in_place() {
     };
     run("pg_dump", &["--format=custom", "--file"]);
 
-    let backend = Guard::load(&stored, "ledger-db").backend(&db, "operator");
+    let backend = Guard::load(&stored, "import-db").backend(&db, "operator");
     assert_proven(&backend, &ExamineRequest::default()).await;
     run("pg_restore", &["--clean", "--single-transaction"]);
 }

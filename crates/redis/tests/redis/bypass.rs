@@ -245,8 +245,12 @@ async fn a_replica_that_cannot_be_audited_is_a_limit() {
     );
     let (_, reading) = boundary.replication_after(since).pop().unwrap();
     assert!(
-        reading.replication.is_at_risk
-            && reading.replication.standby_names() == [format!("127.0.0.1:{}", replica.port)],
+        reading.is_at_risk
+            && reading
+                .standbys
+                .iter()
+                .map(|standby| &standby.name)
+                .eq([&format!("127.0.0.1:{}", replica.port)]),
         "{reading:?}"
     );
 }

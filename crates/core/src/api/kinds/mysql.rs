@@ -12,7 +12,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     may_be_new: false,
     counts_refusals: true,
     is_outside_cluster: true,
-    has_standbys: true,
+    has_standbys: false,
     guards_tables: true,
     issues_epochs: true,
     needs_worker_credential: true,

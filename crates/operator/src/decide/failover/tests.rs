@@ -14,7 +14,7 @@ pub(crate) fn boundary(request: Option<&str>, status: &Value) -> WriteBoundary {
     let annotations = request.map(|request| json!({FORGET_STANDBY_ANNOTATION: request}));
     let metadata =
         json!({"name": "db", "namespace": "shop", "uid": "u", "annotations": annotations});
-    let spec = json!({"lockRef": {"name": "import"}, "type": "Postgres", "mode": "Enforce"});
+    let spec = json!({"lockRef": {"name": "import"}, "type": "Redis", "mode": "Enforce"});
     serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
 }
 
@@ -25,20 +25,13 @@ pub(crate) const LOCK: LockFacts = LockFacts {
     shares_floor: false,
 };
 
-/// Parses `SERVER MODE STANDBY…`, where the mode is `sync` or `async`. A server `a<p` has every commit of `p`, and `a!` is behind.
-/// `_a` tells no name of its own, and one whose name starts with `redis` gets another identity at each start.
-pub(crate) fn reading(text: &str) -> Reading {
+/// Parses `SERVER MODE STANDBY…`, where the mode is `async` if the standbys are at risk, and otherwise `sync`.
+pub(crate) fn reading(text: &str) -> Replication {
     let mut words = text.split(' ');
     let (server, is_at_risk) = (words.next().unwrap(), words.next() == Some("async"));
-    let (server, continuity) = match (server.split_once('<'), server.strip_suffix('!')) {
-        (Some((server, former)), _) => (server, Continuity::Continues(former.to_owned())),
-        (_, Some(server)) => (server, Continuity::Behind),
-        _ => (server, Continuity::Unknown),
-    };
-    let replication = Replication {
+    Replication {
         server: server.to_owned(),
-        is_renamed_by_restart: server.starts_with("redis"),
-        own_name: (!server.starts_with('_')).then(|| server.to_owned()),
+        own_name: server.to_owned(),
         standbys: words
             .map(|name| ConnectedStandby {
                 name: name.to_owned(),
@@ -46,10 +39,6 @@ pub(crate) fn reading(text: &str) -> Reading {
             })
             .collect(),
         is_at_risk,
-    };
-    Reading {
-        replication,
-        continuity,
     }
 }
 
@@ -82,7 +71,7 @@ fn play(mut known: ReplicationStatus, history: &str) -> (ReplicationStatus, Vec<
             _ if step.starts_with('+') => now += step.parse::<SignedDuration>().unwrap(),
             _ => {
                 observe(&mut known, &reading(step), &lock, now);
-                latest = Some(reading(step).replication);
+                latest = Some(reading(step));
             }
         }
         let boundary = boundary(request.as_deref(), &Value::Null);
@@ -129,8 +118,6 @@ fn an_asynchronous_standby_is_remembered_for_a_day() {
         ("p async a, p sync, forget, p sync", ""),
         ("p async a, forget, p sync", "a:Missing"),
         ("p async a b, p async b, forget", "b:AtRisk"),
-        ("p async a a, +71s, p async a", "a:AtRisk a #2:Missing"),
-        ("p sync a, p async a a, +60s, p sync a, +11s", "a:Safe"),
         ("p async a, p sync, recover", "a:Missing"),
     ]);
 }
@@ -141,7 +128,7 @@ fn a_synchronous_standby_leaves_without_a_trace() {
         ("p sync a, p sync", ""),
         ("p sync a b, p sync b", "b:Safe"),
         ("p sync a, p sync b", "b:Safe"),
-        // Patroni makes it asynchronous just before it stops it.
+        // It becomes unreachable just before it disconnects.
         ("p sync a, p async a, +10s, p sync, +31s", ""),
         ("p sync a, p async a, +41s, p sync", "a:Missing"),
         ("p sync a, p async a, +41s", "a:AtRisk"),
@@ -152,39 +139,28 @@ fn a_synchronous_standby_leaves_without_a_trace() {
 fn the_new_primary_is_no_standby() {
     assert_histories(&[
         ("p async a b, a sync, void", "b:Missing FailoverRecovered"),
-        (
-            "p async a b, _a async p b, void, +41s",
-            "b:AtRisk p:AtRisk FailoverRecovered",
-        ),
-        ("p sync a b, _a<p sync p b", "b:Safe p:Safe"),
+        ("p sync a b, a sync p b", "b:Safe p:Safe"),
     ]);
 }
 
 #[test]
-fn a_promotion_needs_a_recovery_unless_the_log_shows_that_nothing_was_lost() {
+fn a_promotion_needs_a_recovery_only_while_a_standby_is_at_risk() {
     assert_histories(&[
-        ("p sync a, a<p sync", ""),
-        ("p sync, _p2<p sync", ""),
-        ("p sync a, a<p sync p, p<a sync a", "a:Safe"),
-        ("p sync a, a sync", "recover"),
-        ("p sync a, a! sync", "recover"),
-        ("p sync a, a<q sync", "recover"),
-        ("p sync, p! sync", "recover"),
-        ("p async a, a<p sync", "recover"),
-        ("p async a b, p sync a, a<p sync", "b:Missing recover"),
-        ("redis1 sync, redis2 sync", ""),
-        ("redis1 sync redis2, redis2 sync", ""),
-        ("redis1 async redis2, redis2 sync", "recover"),
+        ("p sync, q sync", ""),
+        ("p sync a, a sync", ""),
+        ("p sync a, a sync p, p sync a", "a:Safe"),
+        ("p async a, a sync", "recover"),
+        ("p async a b, p sync a, a sync", "b:Missing recover"),
     ]);
 }
 
 #[test]
 fn a_recovery_ends_once_with_the_operators_own_or_a_higher_floor() {
     assert_histories(&[
-        ("p sync, a sync, void, a sync, +1h", "FailoverRecovered"),
-        ("p sync, a sync, forget", "recover"),
-        ("p sync, a sync, recover", ""),
-        ("p sync, recover, a sync", "recover"),
+        ("p async a, a sync, void, a sync, +1h", "FailoverRecovered"),
+        ("p async a, a sync, forget", "recover"),
+        ("p async a, a sync, recover", ""),
+        ("p async a, recover, a sync", "recover"),
     ]);
 }
 
@@ -192,10 +168,10 @@ fn a_recovery_ends_once_with_the_operators_own_or_a_higher_floor() {
 fn a_second_loss_needs_a_higher_floor_than_the_first() {
     let floor =
         |known: &ReplicationStatus| known.recovery.as_ref().unwrap().continues_above.unwrap();
-    let first = run(ReplicationStatus::default(), "p sync, a sync");
+    let first = run(ReplicationStatus::default(), "p async a, a sync");
     assert!(floor(&first) > LOCK.highest_epoch + MARGIN);
 
-    let mut second = run(first.clone(), "b sync");
+    let mut second = run(first.clone(), "a async b, b sync");
     assert!(floor(&second) > floor(&first) + MARGIN);
     let late = Progress {
         keys: None,
@@ -237,7 +213,7 @@ fn a_users_floor_recovers_keys_only_once_their_database_has_applied_it() {
 
 #[test]
 fn a_user_is_asked_only_where_the_operator_cannot_act() {
-    let known = run(ReplicationStatus::default(), "p sync, a sync");
+    let known = run(ReplicationStatus::default(), "p async a, a sync");
     let floor = floor_above(LOCK.highest_epoch);
     let unsupported = Progress {
         keys: None,
@@ -345,7 +321,7 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
     let boundary = boundary(None, &Value::Null);
     let now = Timestamp::UNIX_EPOCH;
     for (history, expected, command) in [
-        ("p sync a, a<p sync", Reason::AllProbesPassed, None),
+        ("p sync a, a sync", Reason::AllProbesPassed, None),
         (
             "p async a, p sync",
             Reason::LimitNotAccepted,
