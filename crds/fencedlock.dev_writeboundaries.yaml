@@ -2308,8 +2308,8 @@ spec:
                 type: object
               replication:
                 description: >-
-                  What the operator remembers about the standbys and promotions of a PostgreSQL,
-                  MySQL or Redis server.
+                  What the operator remembers about the replicas of a Redis server, and a pending
+                  recovery of any database.
                 properties:
                   forgetRequest:
                     description: >-
