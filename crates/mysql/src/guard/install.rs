@@ -317,6 +317,15 @@ async fn begin_record(
             .map(|table| table.name.schema.clone()),
     );
 
+    // The repair of the old table removes the evidence of a swap, and that of the new one may have to wait.
+    for table in &installed.tables {
+        if record.tables.contains(&table.name)
+            && restore::is_swapped(template, installed, &table.name)
+        {
+            record.add_table(template, &table.name, table.created_at);
+        }
+    }
+
     if record.digest != template.digest() {
         record.digest.clear();
         // An earlier version has fewer rows.

@@ -151,7 +151,11 @@ async fn replaced_table(
 }
 
 /// Whether the guarded table still exists under another name, with its triggers. A load would have dropped it.
-fn is_swapped(template: &Template, installed: &Installed, table: &QualifiedName) -> bool {
+pub(crate) fn is_swapped(
+    template: &Template,
+    installed: &Installed,
+    table: &QualifiedName,
+) -> bool {
     let log = template.log(table).name;
     installed
         .own_triggers(template)
@@ -170,7 +174,7 @@ pub(crate) async fn creation_time(session: &mut Session, table: &QualifiedName) 
 }
 
 impl Record {
-    /// Records that a table has its triggers. Its creation time must have been read before they were found or created.
+    /// Records that a table is the guarded one. Its creation time must have been read before the triggers that show it.
     pub(crate) fn add_table(
         &mut self,
         template: &Template,

@@ -37,7 +37,8 @@ impl Stored {
         } else {
             "CONNECTION_ADMIN, SHOW_ROUTINE, XA_RECOVER_ADMIN"
         };
-        server.sql(&text("mariadb-grants.sql").replace("CONNECTION ADMIN", terminate));
+        let grants = text("mariadb-grants.sql").replace(", REPLICATION MASTER ADMIN", "");
+        server.sql(&grants.replace("CONNECTION ADMIN", terminate));
         if !is_mariadb() && format >= 4 {
             server.sql(&as_on_mysql(&server));
         }
