@@ -158,7 +158,7 @@ impl Examiner<'_> {
         self.context.require_current(&self.installed).await?;
         restore::require_no_load(self.context, &mut self.session, &self.installed).await?;
 
-        let result = self.prove().await;
+        let result = Box::pin(self.prove()).await;
         let answers = self.report.answers.as_ref();
         if result.is_err() || answers.is_some_and(|answers| !answers.are_passed()) {
             self.blame_load().await?;

@@ -67,7 +67,7 @@ pub(crate) fn follow(
     async move {
         poller
             .run(member, MySqlRounds::default(), timers.sql_poll)
-            .await
+            .await;
     }
 }
 

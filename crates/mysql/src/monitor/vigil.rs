@@ -59,6 +59,6 @@ impl Vigil {
                 self.options = None;
             }
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 }
