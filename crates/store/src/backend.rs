@@ -36,6 +36,7 @@ pub struct Observation {
 
 /// The parameters of a proof attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct ExamineRequest {
     /// Whether to reinstall an altered guard. Initially false, so that the finding is reported before the
     /// repair.

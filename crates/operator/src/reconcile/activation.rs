@@ -203,7 +203,7 @@ pub(super) fn readmit(shard: &Arc<Shard>, lock: &FencedLock, boundary: &WriteBou
                 proofs.fence_activated(&key, &owner, started);
             }
             outcome => {
-                tracing::debug!(boundary = %key, ?outcome, "did not activate the fence again")
+                tracing::debug!(boundary = %key, ?outcome, "did not activate the fence again");
             }
         }
     });

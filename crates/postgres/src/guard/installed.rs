@@ -25,6 +25,7 @@ pub(crate) const NOT_YET_CREATED: Oid = 0;
 
 /// The row of the fence table, which records the installation.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(crate) struct FenceRecord {
     pub lock: String,
     pub epoch: i64,

@@ -63,7 +63,7 @@ pub(super) async fn until_lost(pool: &Pool, kept: &mut Option<KeptSession>) {
         }
     }
 
-    pending().await
+    pending::<()>().await;
 }
 
 /// Resolves when a new connection reaches a primary, or fails for a reason that does not pass by itself.
