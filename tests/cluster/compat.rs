@@ -108,22 +108,6 @@ impl RestoredCluster {
             .fold(text.to_owned(), |text, (old, new)| text.replace(old, new))
     }
 
-    /// Makes the stored boundaries remember this PostgreSQL server. Otherwise the operator would see a
-    /// restore instead of an upgrade.
-    async fn adopt_postgres(&mut self, server: &pg::Server, declared: &[Value]) {
-        let admin = pg::connect(&server.url("postgres", "postgres")).await;
-        let query = "select 'system ' || system_identifier from pg_control_system()";
-        let system = pg::text(&admin, query).await;
-
-        for item in declared {
-            let remembered = item["status"]["replication"]["server"].as_str();
-            if let Some((stored, _)) = remembered.and_then(|server| server.split_once(", timeline"))
-            {
-                self.uids.push((stored.to_owned(), system.clone()));
-            }
-        }
-    }
-
     fn uid(&self, namespace: &str, kind: &str, name: &str) -> String {
         self.lab.plane.kubectl(
             &[
@@ -525,11 +509,6 @@ fn recorded_state(lock: &FencedLock) -> Value {
     ])
 }
 
-/// True if the release's PostgreSQL guards differ from those that this version installs.
-fn has_outdated_guards(stored: &StoredVersion) -> bool {
-    ["3840fec", "76ee653", "5c6c9cb", "812825b", "92b3672"].contains(&stored.version.as_str())
-}
-
 /// Waits until the lock `stock`, whose guard the operator may not upgrade, has lost its proof but not its owner.
 async fn assert_manual_guard_is_unproven(lab: &Lab) {
     lab.until_boundary(
@@ -581,9 +560,7 @@ async fn upgrade(releases: Vec<StoredVersion>) {
             uids: Vec::new(),
             leases: BTreeMap::new(),
         };
-        cluster
-            .adopt_postgres(pg::Server::shared(), &stored.items("locks.yaml"))
-            .await;
+
         cluster
             .restore(
                 &stored,
@@ -659,10 +636,8 @@ async fn upgrade(releases: Vec<StoredVersion>) {
 
         cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
         let operator = cluster.start_operator().await;
-        if has_outdated_guards(&stored) {
-            assert_manual_guard_is_unproven(lab).await;
-            reapply_manual_guard(&stored, &db).await;
-        }
+        assert_manual_guard_is_unproven(lab).await;
+        reapply_manual_guard(&stored, &db).await;
 
         // The database role can write to `reports`, whose guard only observes, and the ServiceAccount to
         // every ConfigMap. Versions with a coverage check declare that.

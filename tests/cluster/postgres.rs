@@ -464,13 +464,16 @@ async fn fence_above_the_grant_updates_the_verdict_and_epoch() {
         .batch_execute("drop schema fencedlock cascade")
         .await
         .unwrap();
-    let status = until_verdict(&lab, BoundaryVerdict::Violated, "GuardAltered").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Unproven, "Inconclusive").await;
     assert!(
         status
             .conditions
             .iter()
             .any(|c| c.message.contains("is missing from this database"))
     );
+
+    let (code, output) = crate::recover::recover(&lab, &["--yes"]);
+    assert_eq!(code, 0, "{output}");
     until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
         .await;

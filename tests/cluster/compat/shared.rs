@@ -46,7 +46,7 @@ fn sha256(bytes: &[u8]) -> String {
         .concat()
 }
 
-async fn restore_cluster(stored: &StoredVersion, postgres: &pg::Server) -> RestoredCluster {
+async fn restore_cluster(stored: &StoredVersion) -> RestoredCluster {
     let plane = ControlPlane::start(&format!("compat-shared-{}", stored.version)).for_this_test();
     let lab = Lab {
         plane,
@@ -90,7 +90,6 @@ async fn restore_cluster(stored: &StoredVersion, postgres: &pg::Server) -> Resto
             cluster.uid("default", "pod", pod),
         ));
     }
-    cluster.adopt_postgres(postgres, &declared).await;
     cluster.restore(stored, objects, &declared).await;
     restore_fence(stored, &cluster);
     cluster
@@ -223,7 +222,7 @@ fn keep_writing(pod: &Requester, is_admitted: bool) -> RepeatedWrite {
 impl Demo {
     async fn restore(stored: &StoredVersion) -> Self {
         let postgres = pg::Server::start(&format!("compat-shared-{}", stored.version), &[]);
-        let cluster = restore_cluster(stored, &postgres).await;
+        let cluster = restore_cluster(stored).await;
         restore_postgres(stored, &cluster, &postgres);
         let mariadb = restore_mariadb(stored, &cluster);
         for (secret, url) in [
