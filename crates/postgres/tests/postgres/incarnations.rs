@@ -310,6 +310,31 @@ async fn a_restart_ends_a_token_and_only_interrupts_a_lease() {
     assert_eq!(lease.write(&claim).await, "ok");
 }
 
+/// A connection outlasts the load of a dump, so an activation that has stalled could admit a former owner.
+#[tokio::test]
+async fn an_activation_moves_no_fence_in_an_incarnation_that_began_meanwhile() {
+    let lock = Lock::installed(Server::shared(), Kind::Lease, &[]).await;
+    let (claim, boundary) = (lock.take(1).await, lock.world.boundary());
+
+    // The activation reads the fence, and then waits to read the guarded tables.
+    let blocker = lock.world.db.session("postgres").await;
+    text(&blocker, "begin; lock table pg_inherits").await;
+    let restore = async {
+        let is_waiting = "select count(*) > 0 from pg_locks where relation = 'pg_inherits'::regclass and not granted";
+        until(&blocker, is_waiting, "t").await;
+        let base = fencedlock_postgres::trigger("team", "db", "writer").replacen('_', ".", 1);
+        text(
+            &blocker,
+            &format!("alter sequence {base}_incarnation cache 2; commit"),
+        )
+        .await;
+    };
+
+    let (stalled, ()) = tokio::join!(activate(&boundary, 1), restore);
+    assert!(stalled.is_err(), "{stalled:?}");
+    assert_eq!(lock.write(&claim).await, "40001");
+}
+
 #[tokio::test]
 async fn a_restart_refuses_nothing_in_mode_observe_or_in_an_opened_guard() {
     let server = Server::start("not-enforcing", &[]);

@@ -2,6 +2,7 @@
 
 mod example;
 mod quoting;
+mod restarts;
 
 use std::{
     collections::BTreeMap,
