@@ -104,6 +104,11 @@ pub(crate) async fn install(
         return Err(declaration.superseded_error(later).into());
     }
 
+    // A load may have completed the guard since the caller looked. Its GRANTs would fail beside a replaced function.
+    if !before.differences(template, declaration).is_incomplete {
+        return Ok(());
+    }
+
     let local = || before.tables.iter().filter(|table| table.kind != 'f');
     let guarded = || local().filter(|table| !before.is_deferred(table));
     check_privileges(&transaction, &oids(guarded())).await?;

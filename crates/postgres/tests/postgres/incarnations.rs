@@ -12,7 +12,7 @@ use fencedlock_testkit::eventually;
 use futures::future::join_all;
 
 use crate::{
-    locks::{KINDS, Kind, Lock, activate, output, owner},
+    locks::{KINDS, Kind, Lock, activate, output, owner, server},
     shared::world::{Defects, limits, run, take_with, ticket},
 };
 
@@ -100,7 +100,7 @@ async fn without_incarnations_a_dump_admits_the_former_owner() {
 
 #[tokio::test]
 async fn no_claim_passes_in_a_database_that_was_made_from_a_template() {
-    let server = Server::shared();
+    let server = server();
     let mut lock = Lock::installed(server, Kind::Keys, &[]).await;
     let former = lock.take(1).await;
 

@@ -7,13 +7,10 @@ use std::{
 
 use fencedlock_rules::SetupFault;
 use fencedlock_store::restore::GuardHistory;
-use fencedlock_test_servers::{
-    FindingsExt,
-    postgres::{Server, is_proven},
-};
+use fencedlock_test_servers::{FindingsExt, postgres::is_proven};
 use serde_json::json;
 
-use crate::locks::{KINDS, Kind, Lock, activate, output};
+use crate::locks::{KINDS, Kind, Lock, activate, output, server};
 
 const ROWS: &str = "select (select count(*) from t) + (select count(*) from u)";
 const ALL_ROWS: &str = "5";
@@ -25,7 +22,7 @@ const SLOW_TABLE: &str = "create function wait() returns bool language sql as \
 
 /// A database with the guarded tables `t` and `u`, and the claim of its owner.
 async fn guarded(kind: Kind, table_names: &[&str]) -> (Lock, String) {
-    let mut lock = Lock::declared(Server::shared(), kind, &[]).await;
+    let mut lock = Lock::declared(server(), kind, &[]).await;
     lock.world
         .db
         .create_table("u", "(id int primary key)")
@@ -134,7 +131,7 @@ async fn psql_loads_a_whole_dump_into_a_new_database() {
     for kind in KINDS {
         let (mut lock, former) = guarded(kind, &["t", "u"]).await;
         let dump = output(lock.tool("pg_dump", &[]));
-        lock.recreate(Server::shared(), "template0").await;
+        lock.recreate(server(), "template0").await;
 
         let outcome = load_in_steps(&lock, &dump, GuardHistory::Installed).await;
         assert_eq!(outcome, (String::new(), true), "{kind:?}");
@@ -198,7 +195,7 @@ async fn a_dump_without_the_guard_needs_a_recovery() {
             .filter(|line| !line.contains("TRIGGER fencedlock_"))
             .collect();
         if !is_in_place {
-            lock.recreate(Server::shared(), "template0").await;
+            lock.recreate(server(), "template0").await;
         }
 
         let outcome = load_in_steps(&lock, &older, GuardHistory::Installed).await;
@@ -227,7 +224,7 @@ async fn pg_restore_loads_a_dump_with_each_of_its_options() {
         let path = dump.path().to_str().unwrap();
         output(lock.tool("pg_dump", &["--format=custom", "--file", path]));
         if !options.contains(&"--clean") {
-            lock.recreate(Server::shared(), "template0").await;
+            lock.recreate(server(), "template0").await;
         }
 
         lock.world.admin("select pg_advisory_lock(1)").await;

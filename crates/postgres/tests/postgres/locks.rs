@@ -1,6 +1,6 @@
 //! One guarded database for each kind of lock, with the same steps for all of them.
 
-use std::process::Command;
+use std::{process::Command, sync::OnceLock};
 
 use fencedlock_core::epoch::{Epoch, Holder};
 use fencedlock_postgres::Postgres;
@@ -142,6 +142,12 @@ impl Lock {
         }
         self.reconnect(server.port).await;
     }
+}
+
+/// A server for the tests that drop databases. That forces a checkpoint, which takes minutes on the shared one.
+pub fn server() -> &'static Server {
+    static SERVER: OnceLock<Server> = OnceLock::new();
+    SERVER.get_or_init(|| Server::start("loads", &[]))
 }
 
 pub fn owner(epoch: u64) -> Owner {
