@@ -52,7 +52,7 @@ pub struct BoundaryVerdictInput<'a> {
 pub struct BoundaryEvaluation {
     /// The verdict.
     pub verdict: BoundaryVerdict,
-    /// One of [`reason`].
+    /// The machine-readable cause.
     pub reason: Reason,
     /// A description of the verdict, with the remedy for any problem.
     pub message: String,

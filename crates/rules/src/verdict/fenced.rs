@@ -86,7 +86,7 @@ pub fn column(status: &FencedLockStatus) -> Option<String> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fencing {
     pub fenced: Fenced,
-    /// One of [`reason`].
+    /// The machine-readable cause.
     pub reason: Reason,
     pub message: String,
     /// The earliest expiry of a proof behind the result.

@@ -87,7 +87,7 @@ pub struct OwnerUnique {
     /// `True` or `Unknown`, never `False`: a Lease records only an identity, so two running processes that
     /// share it are indistinguishable.
     pub status: Truth,
-    /// One of [`reason`].
+    /// The machine-readable cause.
     pub reason: Reason,
     /// The condition's message.
     pub message: String,
@@ -124,7 +124,7 @@ pub struct LockVerdictInput<'a> {
 pub struct LockEvaluation {
     /// The verdict.
     pub verdict: Verdict,
-    /// One of [`reason`].
+    /// The machine-readable cause.
     pub reason: Reason,
     /// A description of the verdict, with the location and remedy of any problem.
     pub message: String,
