@@ -57,12 +57,10 @@ async fn assert_outdated(backend: &Postgres, request: &ExamineRequest) -> Examin
         !examined.findings.iter().any(refutes_proof),
         "{examined:#?}"
     );
-    assert_eq!(examined.unfinished(), None);
+    // The refused upgrade of a managed guard is repeated soon, so it counts as unfinished.
+    let cause = examined.unfinished().or_else(|| examined.inconclusive());
     assert!(
-        examined
-            .inconclusive()
-            .unwrap()
-            .contains("fencedlock guard print"),
+        cause.unwrap().contains("fencedlock guard print"),
         "{examined:#?}"
     );
     examined
@@ -767,11 +765,8 @@ mod extended {
                  execute function fencedlock.{base}_guard('Enforce'); alter table orders enable always trigger {name}"
             );
             shop.admin.batch_execute(&skip_every_write).await.unwrap();
-            let altered = unchanged
-                .report(&taken_above(0))
-                .await
-                .unwrap()
-                .guard_altered();
+            let examined = unchanged.report(&taken_above(0)).await;
+            let altered = examined.expect(&stored.version).guard_altered();
             assert!(altered.unwrap().contains("orders was altered"));
         }
     }

@@ -440,7 +440,7 @@ mod extended {
                 "update t set v = v"
             )
             .await,
-            "FL002"
+            "40001"
         );
         moved
             .admin

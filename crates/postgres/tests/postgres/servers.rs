@@ -13,7 +13,7 @@ use std::{
     },
 };
 
-use fencedlock_core::api::{GuardMode, LimitName};
+use fencedlock_core::api::GuardMode;
 use fencedlock_postgres::remove;
 use fencedlock_store::{
     Activation, ConnectionSource, Examination,
@@ -459,8 +459,7 @@ mod extended {
         crate::shared::every_layout_is_proven_on(&Server::start("shared-newest", &[NEWEST])).await;
     }
 
-    /// Among replication clients, only a standby that may be promoted without the last activation is reported as
-    /// a limit.
+    /// No replication client is a limit for a Lease's guard, because a promoted standby admits no earlier claim.
     #[tokio::test]
     async fn replicated() {
         let server = Server::start("replicated", &[NEWEST, "wal_level=logical"]);
@@ -510,14 +509,9 @@ mod extended {
             .unwrap();
             server.command("reload");
             until(&root, received, state).await;
-            let expected = if state == "async" {
-                &[LimitName::FailoverMayForget][..]
-            } else {
-                &[]
-            };
             assert_eq!(
                 limits(Installation::on(&server, "").await).await,
-                expected,
+                [],
                 "{state}"
             );
         }

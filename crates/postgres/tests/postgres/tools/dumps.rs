@@ -80,10 +80,25 @@ mod extended {
             assert!(error.contains("must be owner"), "{error}");
             assert_eq!(application.world.admin(ROWS).await, "3");
 
-            application.shell(&recipe("sh", "--use-list"), &[]);
+            application.shell(&recipe("sh", "--single-transaction --use-list"), &[]);
             assert_eq!(application.world.admin(ROWS).await, "2");
             application.check("pg_restore --use-list").await;
         }
+    }
+
+    #[tokio::test]
+    async fn a_dump_without_our_schema_loads_into_a_new_database() {
+        let application = Application::guarded(Server::shared(), (GuardMode::Enforce, true)).await;
+        application.shell(&format!("{DUMP} --exclude-schema=fencedlock"), &[]);
+        application
+            .world
+            .admin("create database DATABASE_new owner OWNER")
+            .await;
+
+        let db = &application.world.db;
+        let url = Server::shared().url("postgres", &format!("{}_new", db.name));
+        application.shell(&recipe("sh", "$NEW_URL"), &[("NEW_URL", &url)]);
+        assert_eq!(text(&connect(&url).await, ROWS).await, "2");
     }
 
     #[tokio::test]
