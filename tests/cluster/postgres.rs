@@ -429,7 +429,7 @@ async fn replica_does_not_overwrite_a_newer_finding() {
 
 /// The fence is above the grant, after a manual change or a Kubernetes restore. The verdict is updated, and
 /// the current owner gets an epoch above the fence.
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn fence_above_the_grant_updates_the_verdict_and_epoch() {
     let lab = Lab::new().await;
     let db = Db::new().await;

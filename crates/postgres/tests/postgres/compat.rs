@@ -736,14 +736,13 @@ mod extended {
     #[tokio::test]
     async fn an_altered_trigger_of_an_outdated_manual_guard_differs_from_a_changed_spec() {
         for stored in formats(3..=5) {
-            let mut shop = Shop::load(&stored, "altered").await;
             let name = trigger("default", "orders", "orders");
             let base = name.trim_start_matches("fencedlock_");
             let make_manual = format!("update fencedlock.{base}_fence set generation = 0");
-            shop.admin.batch_execute(&make_manual).await.unwrap();
-            let unchanged = shop.backend();
 
             // The triggers predate this spec, so the operator only asks for the script.
+            let mut shop = Shop::load(&stored, "changed").await;
+            shop.admin.batch_execute(&make_manual).await.unwrap();
             shop.declared
                 .spec
                 .postgres
@@ -760,12 +759,15 @@ mod extended {
             };
             assert!(failure.contains("fencedlock guard print"), "{failure}");
 
+            // A second copy, because the operator owns the sample's functions and has upgraded those of the first.
+            let shop = Shop::load(&stored, "altered").await;
+            shop.admin.batch_execute(&make_manual).await.unwrap();
             let skip_every_write = format!(
                 "create or replace trigger {name} before insert or update or delete or truncate on orders when (false) \
                  execute function fencedlock.{base}_guard('Enforce'); alter table orders enable always trigger {name}"
             );
             shop.admin.batch_execute(&skip_every_write).await.unwrap();
-            let examined = unchanged.report(&taken_above(0)).await;
+            let examined = shop.backend().report(&taken_above(0)).await;
             let altered = examined.expect(&stored.version).guard_altered();
             assert!(altered.unwrap().contains("orders was altered"));
         }
