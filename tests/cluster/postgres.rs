@@ -429,7 +429,7 @@ async fn replica_does_not_overwrite_a_newer_finding() {
 
 /// The fence is above the grant, after a manual change or a Kubernetes restore. The verdict is updated, and
 /// the current owner gets an epoch above the fence.
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn fence_above_the_grant_updates_the_verdict_and_epoch() {
     let lab = Lab::new().await;
     let db = Db::new().await;
@@ -464,13 +464,16 @@ async fn fence_above_the_grant_updates_the_verdict_and_epoch() {
         .batch_execute("drop schema fencedlock cascade")
         .await
         .unwrap();
-    let status = until_verdict(&lab, BoundaryVerdict::Violated, "GuardAltered").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Unproven, "Inconclusive").await;
     assert!(
         status
             .conditions
             .iter()
             .any(|c| c.message.contains("is missing from this database"))
     );
+
+    let (code, output) = crate::recover::recover(&lab, &["--yes"]);
+    assert_eq!(code, 0, "{output}");
     until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
         .await;

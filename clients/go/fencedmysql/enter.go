@@ -15,6 +15,10 @@ import (
 
 func enter(claims string) string { return "call fencedlock.enter(" + literal(claims) + ")" }
 
+// withoutConflict precedes enter where the library examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back,
+// even where nothing is enforced.
+const withoutConflict = "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ "
+
 // claimChecked makes query run in a transaction that holds the keys of its claims. In autocommit mode it opens one, which its result ends.
 func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
 	effects, err := effectsOf(query)
@@ -181,9 +185,12 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 		if err := s.exec(ctx, "set @fencedlock_fresh_claim = "+literal(claims)); err != nil {
 			return err
 		}
-		s.markedChecked = claims
+		s.markedChecked, s.isPinned = claims, true
 	}
-	err := s.exec(ctx, enter(claims))
+	if err := s.pin(ctx); err != nil {
+		return err
+	}
+	err := s.exec(ctx, withoutConflict+enter(claims))
 	if lacksRoutine(err) && !s.database.IsGuarded() {
 		warnUnguarded()
 		err = s.exec(ctx, setClaims(claims))
@@ -194,5 +201,15 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 	if err == nil {
 		s.open.entered = claims
 	}
+	return err
+}
+
+// pin precedes enter, in which a multiplexing proxy does not see the claim being set. After a SET, it lends the server connection to no other client.
+func (s *session) pin(ctx context.Context) error {
+	if s.isPinned {
+		return nil
+	}
+	err := s.exec(ctx, setClaims(""))
+	s.isKnown, s.isPinned = false, err == nil
 	return err
 }

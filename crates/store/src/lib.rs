@@ -14,7 +14,6 @@ pub mod error;
 pub mod fence;
 
 mod identity;
-pub mod log_position;
 pub mod logins;
 pub mod manual_guard;
 pub(crate) mod permissions;
@@ -25,6 +24,7 @@ mod public_roots;
 pub mod recent;
 pub mod replication;
 pub mod resolve;
+pub mod restore;
 pub mod scheduler;
 pub mod side_effect;
 pub mod sql_rules;
@@ -38,7 +38,7 @@ pub mod write_access;
 pub use access::{ConnectionSource, Connector};
 pub use backend::{
     Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation,
-    PollCallback, QueuedExamination, QueuedFenceRead, Recovery, Urgency, unqueued,
+    PollCallback, PolledFence, QueuedExamination, QueuedFenceRead, Recovery, Urgency, unqueued,
 };
 pub use cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest};
 pub use error::StoreError;

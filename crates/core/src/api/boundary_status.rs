@@ -207,7 +207,7 @@ pub struct WriteBoundaryStatus {
     /// `checkedAt`. The condition `WritersListed` says whether they were checked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unlisted_writers: Option<UnlistedWriters>,
-    /// What the operator remembers about the standbys and promotions of a PostgreSQL, MySQL or Redis server.
+    /// What the operator remembers about the replicas of a Redis server, and a pending recovery of any database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationStatus>,
     /// The writes that a SQL guard in mode Enforce has refused, in groups by cause. The latest come first.
@@ -226,6 +226,11 @@ pub struct WriteBoundaryStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 6), inner(length(max = 317)))]
     pub orphaned_guards: Vec<String>,
+    /// The lock's `spec.epochFloor` when the guard in a SQL database was last found installed. If that guard is lost,
+    /// the operator waits for a restore to bring it back, or for `fencedlock recover` to raise the floor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
+    pub installed_at_floor: Option<u64>,
 }
 
 impl WriteBoundaryStatus {
@@ -438,6 +443,9 @@ pub struct Drill {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
     pub activation_microseconds: Option<u64>,
+    /// The epoch of the fence, as the drill read it. Absent if there is no fence, or if it could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<Epoch>,
     /// The reason why the drill could not run or ended early.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]

@@ -25,13 +25,18 @@ pub(crate) const NOT_YET_CREATED: Oid = 0;
 
 /// The row of the fence table, which records the installation.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(crate) struct FenceRecord {
     pub lock: String,
     pub epoch: i64,
     /// The claim that the guard admits.
     pub claim: Option<String>,
-    /// The epoch in its sequence, 0 when it was never set.
+    /// The epoch in its sequence, 0 when it was never set. With keys, it anticipates the skip of a new incarnation.
     pub(crate) sequence_epoch: i64,
+    /// The number of the present incarnation; `None` for a guard of an earlier version.
+    pub(crate) incarnation: Option<i64>,
+    /// Whether the fence was last moved in another incarnation, so that it admits no claim.
+    pub(crate) is_from_other_incarnation: bool,
     pub refused: i64,
     /// The last refused writer; `None` if there was none, or an earlier version counted it.
     pub last_refused: Option<RefusedWriter>,
@@ -228,6 +233,11 @@ impl FenceRecord {
     pub(crate) fn later_generation(&self, declaration: &Declaration) -> Option<i64> {
         (self.boundary_uid == declaration.uid && self.generation > declaration.generation)
             .then_some(self.generation)
+    }
+
+    /// Whether only the operator moves the fence, for the owners of a Lease.
+    pub(crate) const fn is_moved_by_operator(&self) -> bool {
+        !self.takes.are_enabled && self.keys.is_none()
     }
 
     /// Whether all claims and tickets from before this floor are void, in a guard with keys.
@@ -622,6 +632,8 @@ mod tests {
             sequence_epoch: 7,
             refused: 0,
             last_refused: None,
+            incarnation: Some(1),
+            is_from_other_incarnation: false,
             nonce: "n".into(),
             boundary_uid: "uid".into(),
             generation: 1,

@@ -28,7 +28,7 @@ use fencedlock_testkit::{
 use tokio_postgres::Client;
 
 /// The stored formats whose guards differ from those that this version installs.
-const OUTDATED: RangeInclusive<usize> = 1..=5;
+const OUTDATED: RangeInclusive<usize> = 1..=6;
 
 /// The samples of these stored formats. The first release has format 1.
 fn formats(range: RangeInclusive<usize>) -> Vec<StoredVersion> {
@@ -57,12 +57,10 @@ async fn assert_outdated(backend: &Postgres, request: &ExamineRequest) -> Examin
         !examined.findings.iter().any(refutes_proof),
         "{examined:#?}"
     );
-    assert_eq!(examined.unfinished(), None);
+    // The refused upgrade of a managed guard is repeated soon, so it counts as unfinished.
+    let cause = examined.unfinished().or_else(|| examined.inconclusive());
     assert!(
-        examined
-            .inconclusive()
-            .unwrap()
-            .contains("fencedlock guard print"),
+        cause.unwrap().contains("fencedlock guard print"),
         "{examined:#?}"
     );
     examined
@@ -243,7 +241,7 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
 /// A manually installed guard works unchanged. If it is outdated, it has no proof until the current script is applied.
 #[tokio::test]
 async fn a_manually_installed_guard_keeps_working() {
-    for (format, stored) in (1..).zip(versions()) {
+    for stored in formats(OUTDATED) {
         let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "stock-db");
         let backend = guard.backend(&db, "looker");
@@ -253,13 +251,9 @@ async fn a_manually_installed_guard_keeps_working() {
         assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
 
         let request = ExamineRequest::default();
-        if OUTDATED.contains(&format) {
-            let examined = assert_outdated(&backend, &request).await;
-            assert!(examined.voids_proof, "a stored proof must not count");
-            assert_eq!(examined.fence.unwrap().epoch.get(), 2);
-        } else {
-            assert_proven(&backend, &request).await;
-        }
+        let examined = assert_outdated(&backend, &request).await;
+        assert!(examined.voids_proof, "a stored proof must not count");
+        assert_eq!(examined.fence.unwrap().epoch.get(), 2);
 
         let replaced = db.session_with_claim(&guard.claim("2@web-b")).await;
         assert_eq!(activate(&backend, 3, "web-c").await, Activation::Activated);
@@ -273,6 +267,28 @@ async fn a_manually_installed_guard_keeps_working() {
         assert_eq!(examined.fence.unwrap().epoch.get(), 3);
         assert_eq!(sqlstate(&former, write).await, "FL002");
     }
+}
+
+/// `pg_restore --clean` drops only the objects that its dump has.
+#[tokio::test]
+async fn a_dump_from_before_the_upgrade_is_restored_in_place() {
+    let stored = versions().pop().unwrap();
+    let db = stored_database::load(&stored, &[]).await;
+    let dump = tempfile::NamedTempFile::new().unwrap();
+    let run = |program: &str, arguments: &[&str]| {
+        let mut command = std::process::Command::new(program);
+        command
+            .args(arguments)
+            .arg(dump.path())
+            .arg("--dbname")
+            .arg(db.url("postgres"));
+        crate::locks::output(command);
+    };
+    run("pg_dump", &["--format=custom", "--file"]);
+
+    let backend = Guard::load(&stored, "import-db").backend(&db, "operator");
+    assert_proven(&backend, &ExamineRequest::default()).await;
+    run("pg_restore", &["--clean", "--single-transaction"]);
 }
 
 #[tokio::test]
@@ -720,14 +736,13 @@ mod extended {
     #[tokio::test]
     async fn an_altered_trigger_of_an_outdated_manual_guard_differs_from_a_changed_spec() {
         for stored in formats(3..=5) {
-            let mut shop = Shop::load(&stored, "altered").await;
             let name = trigger("default", "orders", "orders");
             let base = name.trim_start_matches("fencedlock_");
             let make_manual = format!("update fencedlock.{base}_fence set generation = 0");
-            shop.admin.batch_execute(&make_manual).await.unwrap();
-            let unchanged = shop.backend();
 
             // The triggers predate this spec, so the operator only asks for the script.
+            let mut shop = Shop::load(&stored, "changed").await;
+            shop.admin.batch_execute(&make_manual).await.unwrap();
             shop.declared
                 .spec
                 .postgres
@@ -744,16 +759,16 @@ mod extended {
             };
             assert!(failure.contains("fencedlock guard print"), "{failure}");
 
+            // A second copy, because the operator owns the sample's functions and has upgraded those of the first.
+            let shop = Shop::load(&stored, "altered").await;
+            shop.admin.batch_execute(&make_manual).await.unwrap();
             let skip_every_write = format!(
                 "create or replace trigger {name} before insert or update or delete or truncate on orders when (false) \
                  execute function fencedlock.{base}_guard('Enforce'); alter table orders enable always trigger {name}"
             );
             shop.admin.batch_execute(&skip_every_write).await.unwrap();
-            let altered = unchanged
-                .report(&taken_above(0))
-                .await
-                .unwrap()
-                .guard_altered();
+            let examined = shop.backend().report(&taken_above(0)).await;
+            let altered = examined.expect(&stored.version).guard_altered();
             assert!(altered.unwrap().contains("orders was altered"));
         }
     }

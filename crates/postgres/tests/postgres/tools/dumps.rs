@@ -47,11 +47,14 @@ async fn a_superuser_restores_the_guard_with_the_data() {
         let restore =
             format!(r#"pg_restore --clean --if-exists {options} --dbname="$ADMIN_URL" app.dump"#);
         application.shell(&restore, &[]);
+        if guard == (GuardMode::Enforce, false) {
+            assert_eq!(application.writes().await, ["ok", "40001", "40001"]);
+        }
+        application.take_over(9).await;
         application.check(&restore).await;
 
-        // The dump's fence admits an owner that has since been replaced.
+        // The dump's fence is that of an owner that has since been replaced.
         if guard == (GuardMode::Enforce, false) {
-            application.take_over(9).await;
             application.shell(&restore, &[]);
             assert_eq!(application.verdict().await.0, "Unproven NotActivated");
         }
@@ -77,10 +80,25 @@ mod extended {
             assert!(error.contains("must be owner"), "{error}");
             assert_eq!(application.world.admin(ROWS).await, "3");
 
-            application.shell(&recipe("sh", "--use-list"), &[]);
+            application.shell(&recipe("sh", "--single-transaction --use-list"), &[]);
             assert_eq!(application.world.admin(ROWS).await, "2");
             application.check("pg_restore --use-list").await;
         }
+    }
+
+    #[tokio::test]
+    async fn a_dump_without_our_schema_loads_into_a_new_database() {
+        let application = Application::guarded(Server::shared(), (GuardMode::Enforce, true)).await;
+        application.shell(&format!("{DUMP} --exclude-schema=fencedlock"), &[]);
+        application
+            .world
+            .admin("create database DATABASE_new owner OWNER")
+            .await;
+
+        let db = &application.world.db;
+        let url = Server::shared().url("postgres", &format!("{}_new", db.name));
+        application.shell(&recipe("sh", "$NEW_URL"), &[("NEW_URL", &url)]);
+        assert_eq!(text(&connect(&url).await, ROWS).await, "2");
     }
 
     #[tokio::test]
