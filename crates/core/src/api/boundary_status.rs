@@ -238,6 +238,11 @@ impl WriteBoundaryStatus {
     pub fn reason(&self) -> Option<Reason> {
         Reason::named(self.reason.as_deref()?)
     }
+
+    /// The epoch of the fence, if there is one.
+    pub fn fence_epoch(&self) -> Option<Epoch> {
+        self.fence.as_ref().map(|fence| fence.epoch)
+    }
 }
 
 /// The logins that are neither writers, nor in `sharedWith`, nor exempt administrators.

@@ -165,15 +165,13 @@ pub(crate) fn has_published_proof(boundary: &WriteBoundary) -> bool {
         .is_some_and(|status| status.proof.is_some())
 }
 
-/// The fence epoch in a status.
-pub(crate) fn fence_epoch(status: &WriteBoundaryStatus) -> Option<Epoch> {
-    status.fence.as_ref().map(|fence| fence.epoch)
-}
-
 /// Whether the fence is below the one in the status, which indicates a restore. A database without a fence
 /// has lost it, but a Kubernetes object without one is new.
 pub(crate) fn is_rolled_back(boundary: &WriteBoundary, now: Option<Epoch>) -> bool {
-    let recorded = boundary.status.as_ref().and_then(fence_epoch);
+    let recorded = boundary
+        .status
+        .as_ref()
+        .and_then(WriteBoundaryStatus::fence_epoch);
     let may_be_new = now.is_none() && boundary.spec.type_.kind().may_be_new;
     now < recorded && !may_be_new
 }
@@ -192,7 +190,7 @@ pub(crate) fn is_taken_fence_rolled_back(
         .status
         .as_ref()
         .filter(|status| status.keys.is_some() == is_keyed);
-    let recorded = status.and_then(fence_epoch);
+    let recorded = status.and_then(WriteBoundaryStatus::fence_epoch);
 
     lock.spec.is_taken_at(&boundary.spec)
         && recorded
@@ -362,7 +360,7 @@ fn next_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
         // No rollback was found, so another leader has recorded a later reading.
         Some(before)
             if observed.unreported.fence.is_none()
-                && epoch(fence.as_ref()) < fence_epoch(before) =>
+                && epoch(fence.as_ref()) < before.fence_epoch() =>
         {
             before.fence.clone()
         }

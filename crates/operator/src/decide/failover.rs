@@ -6,7 +6,7 @@
 use fencedlock_core::{
     api::{
         FORGET_STANDBY_ANNOTATION, FencedLock, Fix, KeyFences, LimitName, Reason,
-        ReplicationStatus, RequiredRecovery, StandbyState, WriteBoundary,
+        ReplicationStatus, RequiredRecovery, StandbyState, WriteBoundary, WriteBoundaryStatus,
     },
     epoch::{
         Epoch, EpochFloor,
@@ -24,7 +24,6 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
 use super::{
-    boundary::fence_epoch,
     events::EventDraft,
     standbys::{self, name_for_status},
 };
@@ -58,7 +57,10 @@ impl LockFacts {
         let floor = lock.map(|lock| lock.spec.epoch_floor);
         let epochs = [
             last_read,
-            boundary.status.as_ref().and_then(fence_epoch),
+            boundary
+                .status
+                .as_ref()
+                .and_then(WriteBoundaryStatus::fence_epoch),
             status.and_then(|status| status.epoch),
         ];
         let highest = epochs

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use fencedlock_core::{api::WriteBoundary, epoch::Epoch};
+use fencedlock_core::{
+    api::{WriteBoundary, WriteBoundaryStatus},
+    epoch::Epoch,
+};
 use fencedlock_store::PolledFence;
 use parking_lot::Mutex;
 
 use super::activation;
 use crate::{
-    decide::{
-        boundary::fence_epoch,
-        rollback::{self, EpochWatch},
-    },
+    decide::rollback::{self, EpochWatch},
     objects::key::{ObjectKey, key_of},
     shard::Shard,
 };
@@ -78,6 +78,9 @@ fn has_first_owner(boundary: &WriteBoundary, polled: PolledFence) -> bool {
 }
 
 fn recorded_epoch(boundary: &WriteBoundary) -> u64 {
-    let recorded = boundary.status.as_ref().and_then(fence_epoch);
+    let recorded = boundary
+        .status
+        .as_ref()
+        .and_then(WriteBoundaryStatus::fence_epoch);
     recorded.map_or(0, Epoch::get)
 }

@@ -28,7 +28,7 @@ use super::{
     schedule::{ExaminationStart, MIN_EXAMINATION_GAP, REEXAMINE_DELAY, Schedule},
 };
 use crate::{
-    decide::boundary::{fence_epoch, has_published_proof, is_rolled_back},
+    decide::boundary::{has_published_proof, is_rolled_back},
     objects::key::key_of,
     state::{
         background::JobProgress,
@@ -369,7 +369,7 @@ impl Lifecycle {
             // The highest epoch of all keys cannot be compared with the fence of another kind of guard.
             epoch: status
                 .filter(|status| !self.evidence.is_keyed || status.keys.is_some())
-                .and_then(fence_epoch),
+                .and_then(WriteBoundaryStatus::fence_epoch),
             counter: status.and_then(|status| status.guard_counter),
             reset: CountsReset::of(boundary),
         };
@@ -419,7 +419,7 @@ impl Lifecycle {
             .evidence
             .last_fence()
             .map(|fence| fence.map(|(epoch, _)| epoch));
-        let fence = read.unwrap_or_else(|| fence_epoch(boundary.status.as_ref()?));
+        let fence = read.unwrap_or_else(|| boundary.status.as_ref()?.fence_epoch());
         let is_raised = read.is_some() && moved_by.floor() != self.schedule.moved_by.floor();
 
         if is_raised || self.evidence.is_behind(moved_by, fence) {

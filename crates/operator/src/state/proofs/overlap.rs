@@ -8,8 +8,6 @@ use fencedlock_core::{
 };
 use tokio::time::Instant;
 
-use crate::decide::boundary::fence_epoch;
-
 /// The parts of a status that only a later proof attempt may contradict.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Standing {
@@ -23,7 +21,7 @@ impl Standing {
         Self {
             verdict: status.and_then(|status| status.verdict),
             reason: status.and_then(|status| Reason::named(status.reason.as_deref()?)),
-            fence: status.and_then(fence_epoch),
+            fence: status.and_then(WriteBoundaryStatus::fence_epoch),
         }
     }
 }
