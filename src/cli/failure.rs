@@ -30,7 +30,7 @@ pub(super) enum Failure {
     /// A part of the installation cannot be read.
     #[cfg(feature = "operator")]
     #[error(transparent)]
-    Read(#[from] super::support::read_error::ReadError),
+    Read(#[from] super::read_error::ReadError),
     /// No identity or password can be generated.
     #[cfg(feature = "operator")]
     #[error(transparent)]

@@ -31,6 +31,8 @@ mod ledger;
 mod operator;
 mod output;
 #[cfg(feature = "operator")]
+mod read_error;
+#[cfg(feature = "operator")]
 mod recover;
 #[cfg(test)]
 #[cfg(feature = "operator")]

@@ -1,6 +1,6 @@
 //! Decides what is wrong with an installation. Pure.
 
-use crate::cli::support::{heartbeats::Heartbeat, read_error::ReadError};
+use crate::cli::{read_error::ReadError, support::heartbeats::Heartbeat};
 
 const CLIENT_VERSION: &str = env!("CARGO_PKG_VERSION");
 

@@ -20,10 +20,10 @@ use kube::{
 use super::findings::{CheckInput, Crd, InstalledOperator};
 use crate::cli::{
     failure::Failure,
+    read_error::ReadError,
     support::{
         heartbeats,
         heartbeats::{concerns, namespace_list},
-        read_error::ReadError,
     },
 };
 

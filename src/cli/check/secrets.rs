@@ -18,7 +18,7 @@ use kube::{Api, Client, api::PostParams, client::Body};
 use serde_json::json;
 
 use super::manifests::Manifest;
-use crate::cli::support::read_error::ReadError;
+use crate::cli::read_error::ReadError;
 
 /// The value of `--address`.
 #[derive(Clone, Debug)]

@@ -21,7 +21,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::secrets::{Address, Secrets};
-use crate::cli::support::read_error::ReadError;
+use crate::cli::read_error::ReadError;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

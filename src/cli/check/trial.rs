@@ -30,10 +30,8 @@ use super::{
 };
 use crate::cli::{
     failure::Failure,
-    support::{
-        fix_script::{Declaration, Declarations},
-        read_error::ReadError,
-    },
+    read_error::ReadError,
+    support::fix_script::{Declaration, Declarations},
 };
 
 /// The limit for the passes of a trial. Mistakes in a lock's name, a Secret's key, a role and a table can each hide

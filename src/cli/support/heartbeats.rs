@@ -6,7 +6,7 @@ use fencedlock_rules::installation::heartbeat::{NAMESPACES_ANNOTATION, VERSION_A
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::{Api, Client, ResourceExt};
 
-use super::read_error::ReadError;
+use crate::cli::read_error::ReadError;
 
 /// The last sign of life of an operator.
 #[derive(Clone, Debug)]

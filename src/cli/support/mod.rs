@@ -9,5 +9,4 @@ pub(crate) mod fix_script;
 pub(crate) mod heartbeats;
 pub(crate) mod object_name;
 pub(crate) mod prompt;
-pub(crate) mod read_error;
 pub(crate) mod spec_patch;

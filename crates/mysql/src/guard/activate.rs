@@ -84,7 +84,7 @@ pub(crate) async fn move_fence(
                 return Ok(raised);
             }
 
-            let blocker = incarnation::admit(context, session, owner, since).await?;
+            let blocker = admit(context, session, owner, since).await?;
             Ok(blocker.map_or(Activation::Activated, Activation::Blocked))
         },
     );
@@ -222,4 +222,29 @@ pub(crate) async fn await_replica(session: &mut Session, template: &Template) ->
     let write =
         format!("update {SCHEMA}.guards set activations = activations + 1 where id = {key}");
     session.run(&template.with_defects(&write)).await
+}
+
+/// Makes the fence of a Lease admit its holder in this incarnation, if it is at the owner's epoch. Returns what it has
+/// to wait for: a transaction that the guard has deferred, and that has not rolled back.
+async fn admit(
+    context: &Context,
+    session: &mut Session,
+    owner: &Owner,
+    since: Instant,
+) -> Result<Option<String>> {
+    let table = incarnation::TABLE;
+    let (key, epoch) = (context.template.key(), owner.epoch.get());
+    let is_due = format!(
+        "i.guard = {key} and not {} and exists (select 1 from {SCHEMA}.fences f where f.guard = {key} and f.epoch = \
+         {epoch})",
+        incarnation::is_live(&epoch.to_string())
+    );
+    let is_needed = format!("select 1 from {SCHEMA}.{table} i where {is_due}");
+    let store = format!(
+        "update {SCHEMA}.{table} i set {}, i.first_epoch = {epoch} where {is_due}",
+        incarnation::current_values()
+    );
+
+    let store = context.template.with_defects(&store);
+    blockers::run(context, session, &store, &is_needed, since).await
 }

@@ -3,15 +3,7 @@
 //! A guard's row in `active_incarnations` names the server process in which its fence was last activated or taken. The
 //! expressions here call that row `i`, and need [`identify`] to have run in their session.
 
-use std::time::Instant;
-
-use fencedlock_store::Owner;
-
-use super::{
-    blockers,
-    context::Context,
-    template::{SCHEMA, Template, fill},
-};
+use super::text::{SCHEMA, fill};
 use crate::connection::{
     error::Result,
     session::{Flavor, Session},
@@ -67,7 +59,7 @@ pub(crate) fn is_live(epoch: &str) -> String {
 }
 
 /// The assignments that make the row that of this incarnation.
-fn current_values() -> String {
+pub(super) fn current_values() -> String {
     format!("i.process = @fencedlock_process, i.server_id = @@global.server_id, i.seal = {SEAL}")
 }
 
@@ -116,44 +108,20 @@ pub(crate) fn bind(condition: &str) -> String {
 }
 
 /// The statement that replaces a lost row with one of no incarnation, because the guard's claims may be of any.
-pub(crate) fn void(template: &Template) -> String {
+/// `guard` is its id as an SQL literal.
+pub(crate) fn void(guard: &str) -> String {
     format!(
-        "insert ignore into {SCHEMA}.{TABLE} (guard, process, server_id, seal) values ({}, 0, 0, 0)",
-        template.key()
+        "insert ignore into {SCHEMA}.{TABLE} (guard, process, server_id, seal) values ({guard}, 0, 0, 0)"
     )
 }
 
 /// The statement that puts a guard into the state after its installation in this incarnation.
-pub(crate) fn reset(template: &Template) -> String {
+/// `guard` is its id as an SQL literal.
+pub(crate) fn reset(guard: &str) -> String {
     format!(
-        "update {SCHEMA}.{TABLE} i set {}, i.ticket_mask = 0, i.first_epoch = 0 where i.guard = {}",
-        current_values(),
-        template.key()
-    )
-}
-
-/// Makes the fence of a Lease admit its holder in this incarnation, if it is at the owner's epoch. Returns what it has
-/// to wait for: a transaction that the guard has deferred, and that has not rolled back.
-pub(crate) async fn admit(
-    context: &Context,
-    session: &mut Session,
-    owner: &Owner,
-    since: Instant,
-) -> Result<Option<String>> {
-    let (key, epoch) = (context.template.key(), owner.epoch.get());
-    let is_due = format!(
-        "i.guard = {key} and not {} and exists (select 1 from {SCHEMA}.fences f where f.guard = {key} and f.epoch = \
-         {epoch})",
-        is_live(&epoch.to_string())
-    );
-    let is_needed = format!("select 1 from {SCHEMA}.{TABLE} i where {is_due}");
-    let store = format!(
-        "update {SCHEMA}.{TABLE} i set {}, i.first_epoch = {epoch} where {is_due}",
+        "update {SCHEMA}.{TABLE} i set {}, i.ticket_mask = 0, i.first_epoch = 0 where i.guard = {guard}",
         current_values()
-    );
-
-    let store = context.template.with_defects(&store);
-    blockers::run(context, session, &store, &is_needed, since).await
+    )
 }
 
 /// Runs [`identify`] in one of the operator's sessions. A refused probe clears the variable.

@@ -281,7 +281,7 @@ async fn bind_claims(
     }
 
     if installed.has_lost_incarnation() {
-        session.run(&incarnation::void(template)).await?;
+        session.run(&incarnation::void(&template.key())).await?;
     }
     let guards = format!(
         "g.id = {} or {replaces_procedures} and g.key_lock is not null",

@@ -25,9 +25,6 @@ const PROCEDURES_WITHOUT_INCARNATIONS: [&str; 6] = [
     include_str!("../sql/migrations/format_6/enter.sql"),
     include_str!("../sql/migrations/format_6/claim_state.sql"),
 ];
-/// The template with which the function of [`Version::WithoutIncarnations`] compares a claim in mode Enforce.
-pub(super) const COMPARE_WITHOUT_INCARNATIONS: &str =
-    include_str!("../sql/migrations/format_6/enforce_compare.sql");
 /// The earlier versions that can be proven, the latest first.
 const PROVABLE: [Version; 2] = [Version::WithoutIncarnations, Version::WithoutFreshClaims];
 

@@ -20,4 +20,5 @@ pub(crate) mod restore;
 pub(crate) mod routines;
 pub(crate) mod side_effects;
 pub(crate) mod template;
+mod text;
 pub(crate) mod visibility;

@@ -3,18 +3,21 @@
 use fencedlock_core::{
     api::{GuardMode, MySqlBoundary, WriteBoundary},
     epoch::claim::prefix,
-    util::{digest::hash, sql::render},
+    util::digest::hash,
 };
 
-use super::{incarnation, migrations::COMPARE_WITHOUT_INCARNATIONS};
+use super::incarnation;
+pub(crate) use super::text::SCHEMA;
+pub(super) use super::text::fill;
 use crate::connection::{
     error::{NO_CLAIM, NOT_OWNER, STALE_TICKET},
     quote::{LOGIN, QualifiedName, identifier, list, literal},
     session::Flavor,
 };
 
-/// The schema of the guards' tables and procedures.
-pub(crate) const SCHEMA: &str = "fencedlock";
+/// The template with which the function of [`Version::WithoutIncarnations`] compares a claim in mode Enforce.
+const COMPARE_WITHOUT_INCARNATIONS: &str =
+    include_str!("../sql/migrations/format_6/enforce_compare.sql");
 /// The role that all guards of a server run as. `fencedlock guard print` creates it.
 pub(crate) const ROLE: &str = "fencedlock_guard";
 /// The events that need a trigger each, as the catalogue spells them.
@@ -860,15 +863,6 @@ fn table_hash(table: &QualifiedName) -> String {
 
 fn sqlstate(number: u16) -> String {
     format!("'FL{:03}'", number % 1000)
-}
-
-/// Renders a template without its blank lines.
-pub(super) fn fill(template: &str, values: &[(&str, String)]) -> String {
-    render(template, values)
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-        .collect::<Vec<_>>()
-        .join("\n")
 }
 
 #[cfg(test)]

@@ -227,7 +227,7 @@ impl MySqlCanary<'_> {
         let create = format!(
             "{}; {}; select floor(rand() * 2147483647), ({slot})",
             install::create_canary_rows(template),
-            incarnation::reset(template)
+            incarnation::reset(&template.key())
         );
         let chosen = self.control.one(&create).await?;
         (self.row, self.key) = (chosen.number(0), chosen.number(1));
