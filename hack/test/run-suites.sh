@@ -41,7 +41,7 @@ run() {
 
   read -ra arguments <<< "$(make_arguments "$suite")"
   printf '\n=== make %s\n' "${arguments[*]}"
-  if has python3 && [ "$(uname -s)" = Linux ]; then measure=(python3 hack/test/cpu_time.py "$logs/$suite.cpu"); fi
+  if has python3 && [ "$(uname -s)" = Linux ]; then measure=(python3 hack/test/supervise.py "$logs/$suite.cpu"); fi
   if "${measure[@]}" make --no-print-directory "${arguments[@]}" 2>&1 | tee "$logs/$suite.log"; then outcome=passed; fi
 
   details=$(duration $((SECONDS - started)))

@@ -95,7 +95,10 @@ check "each variant is a suite of its own" 1 'rerun: make varied VARIANT=bad .*v
 ln -s "$python" bin/python3
 check "a measured suite keeps its result" 1 'bad +FAILED .*good +passed .*CPU: 0 min' 'hack/test/run-suites.sh bad good'
 check "the CPU time includes an orphan's" 0 '^[1-9]$' \
-  "python3 hack/test/cpu_time.py seconds bash -c '( (ulimit -t 1; while :; do :; done) & ) | cat' && cat seconds"
+  "python3 hack/test/supervise.py seconds bash -c '( (ulimit -t 1; while :; do :; done) & ) | cat' && cat seconds"
+printf 'hangs: ; @tail -f Makefile\nleaks: ; @tail -f Makefile &\n' >> Makefile
+check "a suite that hangs fails, and shows where" 1 'tail -f Makefile .*printed nothing for 3 s.*hangs +FAILED .*leaks +FAILED' \
+  'SILENCE_SECONDS=3 hack/test/run-suites.sh hangs+leaks'
 # Each end of a pipe waits for the other.
 mkfifo pipe
 printf 'writer: ; @timeout 60 tee pipe < Makefile\nreader: ; @timeout 60 cat pipe\n' >> Makefile
