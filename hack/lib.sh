@@ -58,7 +58,7 @@ conda_prefix() (
   # Another process may have installed it while this one waited for the lock.
   if [ ! -e "$prefix/complete" ]; then
     rm -rf "$prefix"
-    if ! micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$1" < /dev/null > "$prefix.log" 2>&1; then
+    if ! timeout --foreground --kill-after=10 600 micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$1" < /dev/null > "$prefix.log" 2>&1; then
       echo "conda-forge: $1 is not available; see ${prefix#"$repository"/}.log" >&2
       exit 1
     fi

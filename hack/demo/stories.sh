@@ -19,12 +19,12 @@ database=''
 
 # shellcheck disable=SC2329  # called by the trap
 finish() {
-  local status=$?
+  local status=$? pid
   trap - EXIT INT TERM
-  {
-    for pid in "${pids[@]}"; do kill -KILL "$pid" || true; done
-    for pid in "${pids[@]}"; do wait "$pid" || true; done
-  } 2>/dev/null
+  # Not `pids`: the ID of a worker that has exited may belong to another program by now.
+  for pid in $(jobs -p); do
+    [ "$pid" = "$database" ] || { kill -KILL "$pid" && wait "$pid"; } || true
+  done 2>/dev/null
   exec 4>&- || true
   [ -z "$database" ] || wait "$database" 2>/dev/null || true
   rm -rf "$work" "$data"

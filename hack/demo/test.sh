@@ -59,7 +59,7 @@ interrupted() {
 kept() {
   local address
   address=$(grep -o 'http://127.0.0.1:.*' "$tmp/out3") || return
-  curl --silent --fail --location --cookie '' "$address" | grep ledger-import > /dev/null || return
+  curl --max-time 180 --silent --fail --location --cookie '' "$address" | grep ledger-import > /dev/null || return
   # Not grep -q: it ends at its match, and kubectl would be told so by a signal.
   env "${1#*export }" "$FENCEDLOCK_TOOLS/kubectl" get fencedlocks | grep ledger-import > /dev/null
 }

@@ -10,7 +10,7 @@
 #   --with-node                 adds that, kubelet, kube-scheduler, containerd, CNI plugins and runc
 #   --with-older                adds kube-apiserver-oldest, of the oldest supported version, and helm3
 #   --only=NAME,…               only these, in a separate directory
-#   --for-demo                  only etcd, kube-apiserver and kubectl, of any supported version
+#   --for-demo                  only etcd, kube-apiserver and kubectl, by default of any supported version
 #
 # The tests get the newest Kubernetes if its API server is built or prebuilt, and otherwise a prebuilt one from `fallback_kubernetes` on.
 # MIN_KUBERNETES replaces that rule with a fixed minimum: a version, or `newest`.
@@ -40,7 +40,7 @@ min_kubernetes=${MIN_KUBERNETES:-} min_etcd=3.5
 only='' with_controller_manager='' with_node='' with_older=''
 for arg in "$@"; do
   case $arg in
-    --for-demo) only=etcd,kube-apiserver,kubectl min_kubernetes=$oldest_kubernetes min_etcd=3.4 ;;
+    --for-demo) only=etcd,kube-apiserver,kubectl min_kubernetes=${min_kubernetes:-$oldest_kubernetes} min_etcd=3.4 ;;
     --only=*) only=${arg#*=} ;;
     --with-controller-manager) with_controller_manager=yes ;;
     --with-node) with_controller_manager=yes with_node=yes ;;
