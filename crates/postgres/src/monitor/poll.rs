@@ -238,7 +238,7 @@ impl PollConnection<'_> {
 
         // A round of the new members alone says nothing about the others.
         self.has_lease_owners &= members.len() < total;
-        self.has_lease_owners |= members.iter().any(|member| member.has_lease_owner());
+        self.has_lease_owners |= members.iter().any(|member| member.may_have_lease_owner());
 
         if self.has_lease_owners || self.keeps_session {
             self.session = Some(KeptSession::new(self.pool, session));
@@ -273,12 +273,13 @@ impl Member {
         self.state.lock().last.as_ref()?.0.marker_query.clone()
     }
 
-    fn has_lease_owner(&self) -> bool {
+    /// Whether it has the owner of a Lease, or may have one before the next round, once its guard is installed.
+    fn may_have_lease_owner(&self) -> bool {
         let state = self.state.lock();
         state
             .last
             .as_ref()
-            .is_some_and(|(snapshot, _)| snapshot.is_moved_by_operator)
+            .is_some_and(|(snapshot, _)| snapshot.is_moved_by_operator || snapshot.is_uninstalled)
     }
 
     /// The last snapshot with the current epoch, if the marker shows that a new one would be the same.
