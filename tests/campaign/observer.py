@@ -15,6 +15,13 @@ from campaign.schedule import CONTROLLER_LOCK, ORDERED_LOCK
 from campaign.writers import Failed, Servers, Stale, connect
 
 
+def awaits_only_neighbours(status: Object) -> bool:
+    """Whether a boundary's only unaccepted limit is that the guards of other locks are not proven at the moment."""
+    coverage = status.get("coverage", {})
+    unaccepted = [limit["name"] for limit in status["limits"] if not limit.get("accepted")]
+    return unaccepted == ["WritesNotCovered"] and "awaitingProof" in coverage and coverage["awaitingProof"]["count"] == coverage["uncovered"]["count"]
+
+
 class Observer:
     """Follows locks and boundaries on threads of its own."""
 
@@ -74,6 +81,10 @@ class Observer:
 
     def _record_reasons(self, name: str, status: Object) -> None:
         messages = {part["reason"]: part.get("message", "") for part in (status, *status.get("conditions", [])) if part.get("reason")}
+        limit = messages.pop("LimitNotAccepted", None)
+        # A lock only repeats the limits of its boundaries.
+        if limit is not None and "limits" in status:
+            messages["NeighbourProofPending" if awaits_only_neighbours(status) else "LimitNotAccepted"] = limit
         for reason in messages.keys() - self._reasons.get(name, set()):
             self._record_reason(name, reason, messages[reason])
         self._reasons[name] = set(messages)

@@ -27,7 +27,8 @@ CHANGE_OF_OWNER = {
 ALWAYS_TRUE = HEALTHY | CHANGE_OF_OWNER | {"PartlyFenced", "VerdictChanged"}
 """The last two only sum up other reasons, by which they are judged."""
 
-NEW_PROOF = {"ProofPending", "ProofVoid"}
+NEW_PROOF = {"NeighbourProofPending", "ProofPending", "ProofVoid"}
+"""The first is the observer's name for a limit that ends with the proof of another lock that has the same writers."""
 STORE_AWAY = NEW_PROOF | {"ActivationFailed", "FenceUnreadable", "GrantHeldBack", "Inconclusive", "StoreUnreachable"}
 UNSAFE_STANDBY = {"LimitNotAccepted"}
 

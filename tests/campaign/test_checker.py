@@ -10,6 +10,7 @@ from typing import Any
 from campaign.checker import check
 from campaign.defects import PROGRAM
 from campaign.history import Event
+from campaign.observer import awaits_only_neighbours
 from campaign.routine_checker import EXPLAINS, check_routine
 from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, EXTRA_FAULTS, OPERATIONS, SLOW_FAULTS, routine_schedule, schedule
 
@@ -77,6 +78,12 @@ class RoutineOperations(unittest.TestCase):
     def test_a_new_standby_is_a_limit_only_where_a_failover_can_do_harm(self) -> None:
         for lock, expected in (("g", []), ("c", ["LimitNotAccepted"]), ("e", ["LimitNotAccepted"])):
             self.assertEqual(self.found("add-standby", of("reason", name=lock, lock=lock, reason="LimitNotAccepted", message="", at=30)), expected)
+
+    def test_only_a_limit_that_awaits_other_proofs_counts_as_a_pending_proof(self) -> None:
+        uncovered, forgetful = {"name": "WritesNotCovered"}, {"name": "FailoverMayForget"}
+        for limits, awaiting, expected in (([uncovered], 2, True), ([uncovered], 1, False), ([uncovered, forgetful], 2, False)):
+            coverage = {"uncovered": {"count": 2}, "awaitingProof": {"count": awaiting}}
+            self.assertEqual(awaits_only_neighbours({"limits": limits, "coverage": coverage}), expected)
 
     def test_an_alert_is_a_finding_unless_the_workers_cause_it(self) -> None:
         self.assertEqual(self.found("restart-postgres", of("alert", name="FencedLockStoreUnreachable")), ["paged"])
