@@ -320,13 +320,15 @@ tests:
         summary: Owners do not renew their Leases in time
         description: >-
           9 Leases expired in 30 minutes: owners stall or crash, or the API server is slow. Each expiry can leave a former owner running. Inspect the workers of these locks.
-- name: passes that fail for a while alert, conflicts between replicas do not
+- name: objects that keep failing alert, but isolated failures and conflicts between replicas do not
   interval: 1m
   input_series:
-  - series: fencedlock_reconcile_errors_total{kind="FencedLock",category="forbidden"}
-    values: 0+1x30
-  - series: fencedlock_reconcile_errors_total{kind="FencedLock",category="conflict"}
-    values: 0+9x30
+  - series: fencedlock_objects_failing{kind="FencedLock",category="forbidden"}
+    values: 1x30
+  - series: fencedlock_objects_failing{kind="FencedLock",category="unavailable"}
+    values: 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 1 1
+  - series: fencedlock_objects_failing{kind="FencedLock",category="conflict"}
+    values: 9x30
   alert_rule_test:
   - alertname: FencedLockOperatorFailing
     eval_time: 10m

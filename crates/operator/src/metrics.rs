@@ -28,7 +28,7 @@ fn histogram() -> Histogram {
 }
 
 /// The kind of object being reconciled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ReconcileKind {
     Lock,
     Boundary,
@@ -52,6 +52,7 @@ pub struct Metrics {
     reconciles: Family<Labels<1>, Counter>,
     reconcile_seconds: Family<Labels<1>, Histogram, fn() -> Histogram>,
     reconcile_errors: Family<Labels<2>, Counter>,
+    objects_failing: Family<Labels<2>, Gauge>,
     transitions: Counter,
     renewal_failures: Counter,
     grant_latency: Histogram,
@@ -73,6 +74,7 @@ impl Default for Metrics {
             reconciles: Family::default(),
             reconcile_seconds: Family::new_with_constructor(histogram),
             reconcile_errors: Family::default(),
+            objects_failing: Family::default(),
             transitions: Counter::default(),
             renewal_failures: Counter::default(),
             grant_latency: histogram(),
@@ -106,11 +108,9 @@ impl Default for Metrics {
             drop(metrics.reconciles.get_or_create(&[kind.label()]));
             drop(metrics.reconcile_seconds.get_or_create(&[kind.label()]));
             for category in Error::CATEGORIES {
-                drop(
-                    metrics
-                        .reconcile_errors
-                        .get_or_create(&[kind.label(), ("category", category)]),
-                );
+                let labels = [kind.label(), ("category", category)];
+                drop(metrics.reconcile_errors.get_or_create(&labels));
+                drop(metrics.objects_failing.get_or_create(&labels));
             }
         }
 
@@ -142,6 +142,11 @@ impl Metrics {
             "reconcile_errors",
             "Failed reconciles, by category",
             self.reconcile_errors.clone(),
+        );
+        registry.register(
+            "objects_failing",
+            "Objects whose last reconcile failed, by category",
+            self.objects_failing.clone(),
         );
 
         registry.register(
@@ -208,10 +213,11 @@ impl Metrics {
             .observe(duration.as_secs_f64());
     }
 
-    pub(super) fn reconcile_failed(&self, kind: ReconcileKind, category: &'static str) {
-        self.reconcile_errors
-            .get_or_create(&[kind.label(), ("category", category)])
-            .inc();
+    /// Counts a failed reconcile, and returns the gauge of the objects that fail in this way.
+    pub(super) fn reconcile_failed(&self, kind: ReconcileKind, category: &'static str) -> Gauge {
+        let labels = [kind.label(), ("category", category)];
+        self.reconcile_errors.get_or_create(&labels).inc();
+        self.objects_failing.get_or_create(&labels).clone()
     }
 
     pub(super) fn term_began(&self) {

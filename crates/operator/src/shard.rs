@@ -37,6 +37,7 @@ use super::{
         cleanups::Cleanups,
         coverage::CoverageChecks,
         failovers::Failovers,
+        failures::{Failure, Failures},
         followed::{CachedPod, Followed},
         groups::Groups,
         guard_index::GuardIndex,
@@ -82,6 +83,7 @@ pub(super) struct Shard {
     pub(super) writers: ShardWriters,
     pub(super) lock_queue: Queue,
     pub(super) boundary_queue: Queue,
+    pub(super) failures: Failures,
     /// Notified when a ServiceAccount boundary may have been deleted. All shards share it.
     pub(super) deletions: Arc<Notify>,
     /// The time of the last response to each watch.
@@ -211,6 +213,7 @@ impl Shard {
             client: config.client,
             watch_health: config.watch_health,
             is_leader: config.is_leader,
+            failures: Failures::default(),
             minted: Mutex::default(),
         }
     }
@@ -278,6 +281,12 @@ impl Shard {
 
         self.metrics.reconcile_finished(kind, started.elapsed());
         outcome
+    }
+
+    /// Counts a failed reconcile, and counts its object as failing until the next one has ended.
+    pub(super) fn record_failure(&self, kind: ReconcileKind, key: &ObjectKey, error: &Error) {
+        let gauge = self.metrics.reconcile_failed(kind, error.category());
+        self.failures.insert(kind, key, Failure::counted_in(gauge));
     }
 
     /// Updates the transition and grant latency metrics. `lock` is the stored lock, and `started` is the

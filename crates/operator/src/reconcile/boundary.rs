@@ -35,6 +35,7 @@ use crate::{
 
 /// Reconciles one boundary, with a timeout.
 pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAfter {
+    let _last_failure = shard.failures.take(ReconcileKind::Boundary, key);
     let cached = shard
         .is_leading()
         .then(|| shard.caches.boundaries.get(key))??;
@@ -313,9 +314,7 @@ async fn malformed(
 
 /// Records a failed reconcile and returns the retry delay.
 fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
-    shard
-        .metrics
-        .reconcile_failed(ReconcileKind::Boundary, error.category());
+    shard.record_failure(ReconcileKind::Boundary, key, error);
     if !matches!(error, Error::Conflict(_)) {
         tracing::warn!(object = %key, category = error.category(), %error,
             "could not reconcile a write boundary");

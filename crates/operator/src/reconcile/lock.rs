@@ -50,6 +50,7 @@ const MAX_ATTEMPTS: usize = 8;
 
 /// Reconciles one lock, with a timeout.
 pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAfter {
+    let _last_failure = shard.failures.take(ReconcileKind::Lock, key);
     let found = shard
         .is_leading()
         .then(|| shard.caches.locks.object(key))??;
@@ -462,9 +463,7 @@ async fn malformed(
 
 /// Records a failed reconcile and returns the retry delay, which is longer if the error needs a manual fix.
 fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
-    shard
-        .metrics
-        .reconcile_failed(ReconcileKind::Lock, error.category());
+    shard.record_failure(ReconcileKind::Lock, key, error);
     tracing::warn!(object = %key, category = error.category(), %error, "could not reconcile a lock");
 
     if error.is_retryable() {

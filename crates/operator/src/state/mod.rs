@@ -7,6 +7,7 @@ pub(crate) mod cleanups;
 pub(crate) mod compressed;
 pub(crate) mod coverage;
 pub(crate) mod failovers;
+pub(crate) mod failures;
 pub(crate) mod followed;
 pub(crate) mod groups;
 pub(crate) mod guard_index;
