@@ -1944,8 +1944,8 @@ spec:
                 type: integer
               installedAtFloor:
                 description: |-
-                  The lock's `spec.epochFloor` when the guard in a SQL database was last found installed. If that guard is lost,
-                  the operator waits for a restore to bring it back, or for `fencedlock recover` to raise the floor.
+                  The floor of the lock's last `fencedlock recover`, or 0, when the guard in a SQL database was last found installed.
+                  If that guard is lost, the operator waits for a restore to bring it back, or for another recovery.
                 format: int64
                 maximum: 9007199254740991
                 minimum: 0

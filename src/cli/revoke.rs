@@ -9,7 +9,7 @@ use fencedlock_admin::{
     LockHandle, fencing,
     fencing::FencingReport,
     revoke,
-    revoke::{NewestFence, RevocationOutcome},
+    revoke::{HighestEpoch, NewestFence, RevocationOutcome},
 };
 use fencedlock_core::{
     api::{FencedLock, ShortDuration},
@@ -135,7 +135,8 @@ async fn revoke_external(
 
     let (above, unread) = if lock.spec.has_database_epochs() {
         writeln!(out, "{handle}: revoking the owners of all keys")?;
-        (revoke::highest_epoch(handle, lock).await?, Vec::new())
+        let HighestEpoch { epoch, unread } = revoke::highest_epoch(handle, lock).await?;
+        (epoch, unread)
     } else {
         let NewestFence { fence, unread } = revoke::newest_fence(handle, lock).await?;
         writeln!(

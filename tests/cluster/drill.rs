@@ -38,7 +38,7 @@ pub fn on_call(lab: &Lab) -> PathBuf {
 }
 
 /// Exit code, standard output, standard error.
-fn drill(lab: &Lab, extra_args: &[&str]) -> (i32, String, String) {
+pub fn drill(lab: &Lab, extra_args: &[&str]) -> (i32, String, String) {
     let Output {
         status,
         stdout,

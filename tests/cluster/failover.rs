@@ -16,6 +16,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::{
+    drill::drill,
     external_locks::external_lock,
     keys,
     postgres::{boundary, critical_lock, enforced},
@@ -312,10 +313,17 @@ async fn a_lost_guard_is_awaited_until_a_dump_or_a_recovery_brings_it() {
             .contains("waiting for a restore")
     );
 
-    // Neither another operator nor a revocation installs the guard, or the load would fail.
+    // Neither another operator, a revocation nor a floor from Git installs the guard, or the load would fail.
     operator.stop().await;
     let _operator = lab.operator_with_short_timers().await;
     assert_eq!(revoke(&lab, &[]).0, 1);
+    let floor = Patch::Merge(json!({"spec": {"epochFloor": 50_000_000}}));
+    let locks = lab.locks();
+    locks
+        .patch("a", &PatchParams::default(), &floor)
+        .await
+        .unwrap();
+    assert_eq!(drill(&lab, &[]).0, 1);
     shell(
         &db,
         &format!("psql -X --set=ON_ERROR_STOP=1 --file={path} \"$URL\""),

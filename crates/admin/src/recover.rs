@@ -7,7 +7,10 @@ use std::time::Duration;
 
 use fencedlock_client::{apiserver, lease::acquire::Timing, random::unique_identity};
 use fencedlock_core::{
-    api::{FencedLock, FencedLockStatus, LockClass, Reason, WriteBoundaryStatus},
+    api::{
+        FencedLock, FencedLockStatus, LockClass, RECOVERED_FLOOR_ANNOTATION, Reason,
+        WriteBoundaryStatus,
+    },
     epoch::{
         Epoch, EpochFloor, Holder,
         mint::Reservation,
@@ -114,7 +117,7 @@ pub struct RecoveryProposal {
 impl RecoveryProposal {
     fn patch(&self) -> Value {
         let floor = self.plan.floor;
-        match &self.method {
+        let mut patch = match &self.method {
             RecoveryMethod::CloseFences => floor_patch(floor, REASON),
             RecoveryMethod::Revoke(grant) => {
                 json!({"spec": {"epochFloor": floor, "revoke": revocation_patch(grant, REASON)}})
@@ -124,7 +127,10 @@ impl RecoveryProposal {
             | RecoveryMethod::AcquireAndRevoke(_) => {
                 json!({"spec": {"epochFloor": floor}})
             }
-        }
+        };
+
+        patch["metadata"]["annotations"][RECOVERED_FLOOR_ANNOTATION] = floor.to_string().into();
+        patch
     }
 
     /// Whether a confirmation of `other` also applies to this proposal.

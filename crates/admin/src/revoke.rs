@@ -5,7 +5,7 @@
 //! invalidates its token. With `epochs: Database`, a higher floor voids the claims of all keys.
 
 use fencedlock_core::{
-    api::{Fence, FencedLock, FencedLockStatus, REVOKED_FLOOR_ANNOTATION, SHUT_OUT_ANNOTATION},
+    api::{Fence, FencedLock, FencedLockStatus, SHUT_OUT_ANNOTATION},
     epoch::{
         Epoch, EpochFloor, Holder,
         recorded::{Grant, GrantState},
@@ -79,10 +79,7 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
                         revocation,
                         previous_epoch: Some(revoked.epoch),
                     },
-                    json!({
-                        "metadata": {"annotations": {REVOKED_FLOOR_ANNOTATION: floor.to_string()}},
-                        "spec": {"epochFloor": floor},
-                    }),
+                    json!({"spec": {"epochFloor": floor}}),
                 )
             } else if let Some(grant) = &status.grant {
                 let request = RevocationRequest {
@@ -180,8 +177,23 @@ pub struct NewestFence {
     pub unread: Vec<String>,
 }
 
+/// The highest epoch of a lock with keys, as its fences show it now.
+pub struct HighestEpoch {
+    pub epoch: Option<Epoch>,
+    /// The boundaries whose fence could not be read. It may be above that epoch.
+    pub unread: Vec<String>,
+}
+
+/// The fences that workers take.
+struct FenceReadings {
+    /// For a fence that could not be read, this is the operator's last observation.
+    fences: Vec<Fence>,
+    /// The name of each boundary whose fence could not be read, and the cause.
+    failures: Vec<(String, String)>,
+}
+
 /// Has the operator read the lock's fences. Its last observation may be of an earlier owner.
-pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<NewestFence> {
+async fn read_fences(handle: &LockHandle, lock: &FencedLock) -> Result<FenceReadings> {
     let mut fences = Vec::new();
     let mut failures = Vec::new();
     for examined in examine(handle, lock).await? {
@@ -202,6 +214,13 @@ pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<Newe
         );
         fences.extend(latest_fence(recorded, read));
     }
+
+    Ok(FenceReadings { fences, failures })
+}
+
+/// Finds the owner of a lock with ordered tokens.
+pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<NewestFence> {
+    let FenceReadings { fences, failures } = read_fences(handle, lock).await?;
 
     // A fence above the floor without a holder was taken in a transaction that did not commit, and may be
     // valid.
@@ -238,15 +257,14 @@ fn latest_fence(recorded: Option<Fence>, read: Option<Epoch>) -> Option<Fence> {
 
 /// Returns the highest epoch that any database of the lock has issued. It is read now, because a new floor
 /// invalidates no claim if it is below the floor that a database has already applied.
-pub async fn highest_epoch(handle: &LockHandle, lock: &FencedLock) -> Result<Option<Epoch>> {
-    let examined = examine(handle, lock).await?;
-    let fences = examined
-        .into_iter()
-        .filter_map(|examined| Some(examined.found?.status?.fence?.epoch));
+pub async fn highest_epoch(handle: &LockHandle, lock: &FencedLock) -> Result<HighestEpoch> {
+    let FenceReadings { fences, failures } = read_fences(handle, lock).await?;
+    let recorded = lock.status.as_ref().and_then(|status| status.epoch);
 
-    Ok(fences
-        .chain(lock.status.as_ref().and_then(|status| status.epoch))
-        .max())
+    Ok(HighestEpoch {
+        epoch: fences.iter().map(|fence| fence.epoch).chain(recorded).max(),
+        unread: failures.into_iter().map(|(name, _)| name).collect(),
+    })
 }
 
 /// Raises the floor above an epoch, and waits until the operator has observed it. Never lowers a
@@ -259,8 +277,7 @@ pub async fn raise_floor(
     for _ in 0..MAX_ATTEMPTS {
         let lock = handle.get().await?;
         let floor = lock.spec.epoch_floor.max(above.map_or(0, Epoch::get)) + EXTERNAL_MARGIN;
-        let mut patch = floor_patch(floor, reason);
-        patch["metadata"]["annotations"][REVOKED_FLOOR_ANNOTATION] = floor.to_string().into();
+        let patch = floor_patch(floor, reason);
 
         if let Some(patched) = handle.try_patch(&lock, patch).await? {
             let epoch = Epoch::new(floor).map_err(|error| handle.error(error))?;

@@ -1,8 +1,7 @@
 //! The rules for a SQL database that is being restored, or was restarted (docs/development/design.md, Restores). Pure.
 
-use fencedlock_core::api::{FencedLock, REVOKED_FLOOR_ANNOTATION, WriteBoundary};
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_rules::SetupFault;
-use kube::ResourceExt;
 
 use crate::{Owner, StoreError, fence};
 
@@ -26,21 +25,13 @@ impl GuardHistory {
             return Self::New;
         };
 
+        let requested = lock.and_then(FencedLock::recovered_floor);
         match status.installed_at_floor {
-            Some(floor) if lock.is_some_and(|lock| is_recovered_above(lock, floor)) => {
-                Self::Recovering
-            }
+            Some(followed) if requested.is_some_and(|floor| floor != followed) => Self::Recovering,
             None if status.fence.is_none() && status.proof.is_none() => Self::New,
             _ => Self::Installed,
         }
     }
-}
-
-/// Whether anything but a revocation has raised the lock's floor above `floor`.
-fn is_recovered_above(lock: &FencedLock, floor: u64) -> bool {
-    let revoked = lock.annotations().get(REVOKED_FLOOR_ANNOTATION);
-    lock.spec.epoch_floor > floor
-        && revoked.is_none_or(|revoked| revoked.parse() != Ok(lock.spec.epoch_floor))
 }
 
 /// The refusal to change a database that lacks `awaited`. `lock` is `namespace/name`.
@@ -80,13 +71,14 @@ pub fn is_latest_owner(lock: &FencedLock, owner: &Owner) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use fencedlock_core::api::RECOVERED_FLOOR_ANNOTATION;
     use serde_json::{Value, json};
 
     use super::*;
 
-    fn history(status: &Value, floor: u64, revoked_floor: &str) -> GuardHistory {
+    fn history(status: &Value, floor: u64, recovered_floor: &str) -> GuardHistory {
         let boundary = json!({"metadata": {}, "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}, "status": status});
-        let lock = json!({"metadata": {"annotations": {REVOKED_FLOOR_ANNOTATION: revoked_floor}}, "spec": {
+        let lock = json!({"metadata": {"annotations": {RECOVERED_FLOOR_ANNOTATION: recovered_floor}}, "spec": {
             "class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "a"}}, "epochFloor": floor}});
 
         GuardHistory::of(
@@ -96,11 +88,17 @@ mod tests {
     }
 
     #[test]
-    fn only_a_floor_that_no_revocation_has_set_ends_the_wait() {
+    fn only_a_new_recovery_ends_the_wait() {
         let installed = json!({"installedAtFloor": 5});
-        assert_eq!(history(&installed, 5, ""), GuardHistory::Installed);
-        assert_eq!(history(&installed, 9, "9"), GuardHistory::Installed);
-        assert_eq!(history(&installed, 10, "9"), GuardHistory::Recovering);
+        assert_eq!(history(&installed, 5, "5"), GuardHistory::Installed);
+        assert_eq!(history(&installed, 9, "9"), GuardHistory::Recovering);
+
+        // A revocation or a commit in Git has raised the floor.
+        assert_eq!(history(&installed, 9, ""), GuardHistory::Installed);
+        assert_eq!(history(&installed, 9, "5"), GuardHistory::Installed);
+
+        // Git has undone the recovery's floor.
+        assert_eq!(history(&installed, 0, "9"), GuardHistory::Recovering);
     }
 
     #[test]

@@ -226,8 +226,8 @@ pub struct WriteBoundaryStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 6), inner(length(max = 317)))]
     pub orphaned_guards: Vec<String>,
-    /// The lock's `spec.epochFloor` when the guard in a SQL database was last found installed. If that guard is lost,
-    /// the operator waits for a restore to bring it back, or for `fencedlock recover` to raise the floor.
+    /// The floor of the lock's last `fencedlock recover`, or 0, when the guard in a SQL database was last found installed.
+    /// If that guard is lost, the operator waits for a restore to bring it back, or for another recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
     pub installed_at_floor: Option<u64>,

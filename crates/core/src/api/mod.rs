@@ -66,7 +66,7 @@ pub use replication::{
 };
 pub use service_account::{InFlight, Refuse, ServiceAccountBoundary, WriteException};
 pub use write_boundary::{
-    BoundaryType, DRILL_ANNOTATION, LockRef, ProofSchedule, REVOKED_FLOOR_ANNOTATION,
+    BoundaryType, DRILL_ANNOTATION, LockRef, ProofSchedule, RECOVERED_FLOOR_ANNOTATION,
     RiskAcceptance, SHUT_OUT_ANNOTATION, WriteBoundary, WriteBoundarySpec, WritesPerEpoch,
     named_lock,
 };

@@ -312,7 +312,7 @@ fn next_status(
     next
 }
 
-/// The next `status.installedAtFloor`. It follows the lock's floor only while proof attempts find the guard.
+/// The next `status.installedAtFloor`. It follows the lock's recoveries only while proof attempts find the guard.
 fn installed_at_floor(
     observed: &BoundarySnapshot<'_>,
     next: &WriteBoundaryStatus,
@@ -323,7 +323,7 @@ fn installed_at_floor(
     let floor = observed
         .lock
         .filter(|_| has_sql_guard)
-        .map(|lock| lock.spec.epoch_floor);
+        .map(|lock| lock.recovered_floor().unwrap_or(0));
 
     let is_installed = observed.evidence.seen().is_some_and(|seen| seen.examined)
         && find(&next.conditions, GUARD_INSTALLED)

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use fencedlock_core::api::{
-    DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, REVOKED_FLOOR_ANNOTATION, SHUT_OUT_ANNOTATION,
+    DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, RECOVERED_FLOOR_ANNOTATION, SHUT_OUT_ANNOTATION,
 };
 use fencedlock_rules::observe::counts_reset::COUNTS_RESET_ANNOTATION;
 use futures::TryStreamExt;
@@ -25,7 +25,7 @@ const READ_ANNOTATIONS: [&str; 5] = [
     COUNTS_RESET_ANNOTATION,
     DRILL_ANNOTATION,
     FORGET_STANDBY_ANNOTATION,
-    REVOKED_FLOOR_ANNOTATION,
+    RECOVERED_FLOOR_ANNOTATION,
     SHUT_OUT_ANNOTATION,
 ];
 /// The characters that are kept of each. Only the reason for a shut-out has a meaning beyond the first hundred.
