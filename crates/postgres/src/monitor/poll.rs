@@ -247,12 +247,20 @@ impl PollConnection<'_> {
     }
 
     async fn connect(&mut self) -> Result<Session, ExamineError> {
-        let open = self.session.take();
+        // A new connection waits behind `DROP DATABASE`, which in turn waits for the open session.
+        let kept = self.session.take().filter(|_| self.keeps_session);
+        let open = match kept.and_then(KeptSession::take) {
+            Some(session) => restarts::give_way(self.pool, session)
+                .await
+                .unwrap_or_default(),
+            None => None,
+        };
+
         let now = tokio::time::Instant::now();
-        let (_, session) = if self.keeps_session || open.is_some() {
+        let (_, session) = if self.keeps_session || self.has_lease_owners {
             // A session from the pool would keep the caches of its earlier work.
             self.pool
-                .connect_or_reuse(now, || open?.take().filter(|session| !session.is_full()))
+                .connect_or_reuse(now, || open.filter(|session| !session.is_full()))
                 .await?
         } else {
             self.pool.connect(now).await?

@@ -56,14 +56,22 @@ pub(super) async fn until_lost(pool: &Pool, kept: &mut Option<KeptSession>) {
             break;
         };
 
-        match step(session.prepared_one(IS_IN_THE_WAY, &[])).await {
-            Ok(row) if row.get(0) => pool.keep_one(false),
-            Ok(_) => *kept = Some(KeptSession::new(pool, session)),
-            Err(_) => return,
-        }
+        let Ok(session) = give_way(pool, session).await else {
+            return;
+        };
+        *kept = session.map(|session| KeptSession::new(pool, session));
     }
 
     pending::<()>().await;
+}
+
+/// Returns the session, unless it is in a statement's way. The pool then keeps none either.
+pub(super) async fn give_way(pool: &Pool, session: Session) -> Result<Option<Session>, StoreError> {
+    if step(session.prepared_one(IS_IN_THE_WAY, &[])).await?.get(0) {
+        pool.keep_one(false);
+        return Ok(None);
+    }
+    Ok(Some(session))
 }
 
 /// Resolves when a new connection reaches a primary, or fails for a reason that does not pass by itself.

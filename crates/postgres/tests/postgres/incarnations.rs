@@ -438,3 +438,29 @@ async fn a_restart_is_reported_without_waiting_for_the_next_poll() {
     );
     follow.abort();
 }
+
+#[tokio::test]
+async fn a_database_can_be_dropped_while_a_poll_connects() {
+    let server = Server::start("dropped", &[]);
+    let lock = Lock::installed(&server, Kind::Lease, &[]).await;
+    lock.take(7).await;
+    // This ends the test's own sessions.
+    server.command("crash");
+
+    // A poll begins while the statement waits for the session of the one before.
+    let (sender, mut polls) = tokio::sync::mpsc::unbounded_channel();
+    let boundary = lock
+        .world
+        .boundary()
+        .with_poll_period(std::time::Duration::from_secs(1));
+    let on_poll = std::sync::Arc::new(move |result| drop(sender.send(result)));
+    let follow = tokio::spawn(boundary.follow(std::sync::Arc::new(drop), on_poll).unwrap());
+    polls.recv().await.unwrap().unwrap();
+
+    let root = connect(&server.url("postgres", "postgres")).await;
+    assert_eq!(
+        run(&root, &format!("drop database {}", lock.world.db.name)).await,
+        "ok"
+    );
+    follow.abort();
+}
