@@ -66,7 +66,11 @@ def run(command: list[str], silence: float) -> int:
 
     with ThreadPoolExecutor() as threads:
         code = threads.submit(wait_for, child)
-        return code.result() if forward_output(reader, silence) else 1
+        try:
+            return code.result() if forward_output(reader, silence) else 1
+        finally:
+            # If our own output is closed, the command must not block on a pipe that nobody reads.
+            os.close(reader)
 
 
 def reap_remaining() -> None:
