@@ -324,8 +324,10 @@ tests:
   interval: 1m
   input_series:
   - series: fencedlock_objects_failing{kind="FencedLock",category="forbidden"}
-    values: 1x30
-  - series: fencedlock_objects_failing{kind="FencedLock",category="unavailable"}
+    values: 1 1 1 1 1 1 1 1 1 0 1x20
+  - series: fencedlock_objects_failing{kind="FencedLock",category="timeout"}
+    values: 0x8 1 0x20
+  - series: fencedlock_objects_failing{kind="WriteBoundary",category="unavailable"}
     values: 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 1 1
   - series: fencedlock_objects_failing{kind="FencedLock",category="conflict"}
     values: 9x30

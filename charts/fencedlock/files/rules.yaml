@@ -132,7 +132,9 @@ groups:
       description: >-
         {{ printf "%.0f" $value }} Leases have no FencedLock. See which: fencedlock audit --cluster -A. Declare each one and decide its class, or suppress it with the annotation fencedlock.dev/suppress.unclassified-lease on the Lease.
   - alert: FencedLockOperatorFailing
-    expr: sum by (kind, category) (fencedlock_objects_failing{category!="conflict"}) > 0
+    expr: >-
+      sum by (kind, category) (max_over_time(fencedlock_objects_failing{category!="conflict"}[5m])) > 0
+      and on (kind) fencedlock_objects_failing{category!="conflict"} > 0
     for: 15m
     labels:
       severity: warning
