@@ -55,6 +55,8 @@ pub struct FenceReading {
     pub is_keyed: bool,
     /// Whether the boundary admits only pods, and so can never admit this process.
     needs_pod: bool,
+    /// The floor of the last recovery that the boundary has followed. A lock that was restored may have a lower one.
+    followed_floor: EpochFloor,
 }
 
 impl FenceReading {
@@ -63,6 +65,7 @@ impl FenceReading {
         let status = boundary.status.as_ref();
         let awaits_recovery =
             status.and_then(WriteBoundaryStatus::reason) == Some(Reason::RecoveryRequired);
+        let followed_floor = status.and_then(|status| status.installed_at_floor);
 
         let fence = boundary
             .status
@@ -85,6 +88,7 @@ impl FenceReading {
             uses_floor: awaits_recovery || lock.spec.is_taken_at(&boundary.spec),
             is_keyed: lock.spec.is_keyed_at(&boundary.spec),
             needs_pod: boundary.spec.pod_identity().is_some(),
+            followed_floor: followed_floor.unwrap_or(0),
         })
     }
 }
@@ -247,10 +251,11 @@ async fn propose(
     } else {
         recover::plan_external
     };
+    let followed_floors = fences.iter().map(|fence| fence.followed_floor);
     let mut plan = planner(&RecoveryFacts {
         lock_uid: &lock.uid().unwrap_or_default(),
         epoch: status.epoch,
-        floor: lock.spec.epoch_floor,
+        floor: followed_floors.fold(lock.spec.epoch_floor, EpochFloor::max),
         reservation: reservation.as_ref(),
         recorded: status.recorded(),
         boundaries: &fences

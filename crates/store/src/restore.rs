@@ -27,7 +27,7 @@ impl GuardHistory {
 
         let requested = lock.and_then(FencedLock::recovered_floor);
         match status.installed_at_floor {
-            Some(followed) if requested.is_some_and(|floor| floor != followed) => Self::Recovering,
+            Some(followed) if requested.is_some_and(|floor| floor > followed) => Self::Recovering,
             None if status.fence.is_none() && status.proof.is_none() => Self::New,
             _ => Self::Installed,
         }
@@ -96,6 +96,9 @@ mod tests {
         // A revocation or a commit in Git has raised the floor.
         assert_eq!(history(&installed, 9, ""), GuardHistory::Installed);
         assert_eq!(history(&installed, 9, "5"), GuardHistory::Installed);
+
+        // An older copy of the lock was put back.
+        assert_eq!(history(&installed, 3, "3"), GuardHistory::Installed);
 
         // Git has undone the recovery's floor.
         assert_eq!(history(&installed, 0, "9"), GuardHistory::Recovering);

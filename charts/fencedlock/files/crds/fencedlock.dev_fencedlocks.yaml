@@ -185,8 +185,8 @@ spec:
               epochFloor:
                 default: 0
                 description: |-
-                  Advanced. The next epoch is greater than this value. Raise it after a restore; it never needs lowering. At most
-                  2^52. Defaults to 0.
+                  Advanced. The next epoch is greater than this value. After a restore, `fencedlock recover` raises it. It never needs
+                  lowering. At most 2^52. Defaults to 0.
                 format: int64
                 maximum: 4503599627370496
                 minimum: 0

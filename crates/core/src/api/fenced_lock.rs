@@ -178,8 +178,8 @@ pub struct FencedLockSpec {
     /// How a repeated write under the same epoch is handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,
-    /// The next epoch is greater than this value. Raise it after a restore; it never needs lowering. At most
-    /// 2^52. Defaults to 0.
+    /// The next epoch is greater than this value. After a restore, `fencedlock recover` raises it. It never needs
+    /// lowering. At most 2^52. Defaults to 0.
     #[serde(default)]
     #[schemars(range(min = 0, max = 4_503_599_627_370_496_u64))]
     pub epoch_floor: EpochFloor,

@@ -240,7 +240,7 @@ pub const DRILL_ANNOTATION: &str = "fencedlock.dev/drill";
 /// `spec.epochFloor`, a space and the reason. Set by `fencedlock revoke` and `fencedlock recover`.
 pub const SHUT_OUT_ANNOTATION: &str = "fencedlock.dev/shut-out";
 
-/// The FencedLock annotation with the last `spec.epochFloor` that `fencedlock recover` has set. A new value states that
+/// The FencedLock annotation with the last `spec.epochFloor` that `fencedlock recover` has set. A higher value states that
 /// any restore has ended.
 pub const RECOVERED_FLOOR_ANNOTATION: &str = "fencedlock.dev/recovered-floor";
 

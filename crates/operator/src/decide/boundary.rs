@@ -332,7 +332,7 @@ fn installed_at_floor(
         next.fence.is_some() || GuardHistory::of(boundary, None) != GuardHistory::New;
 
     if is_installed {
-        floor.or(next.installed_at_floor)
+        floor.max(next.installed_at_floor)
     } else {
         next.installed_at_floor
             .or_else(|| floor.filter(|_| was_installed))
