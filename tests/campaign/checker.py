@@ -28,10 +28,11 @@ from __future__ import annotations
 
 import itertools
 import math
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from operator import itemgetter
 from typing import Any
 
 from campaign.history import Event
@@ -491,21 +492,28 @@ def replicated_takes(events: list[Event]) -> list[Finding]:
     """The replicated lock issued an epoch twice, or admitted a former owner after an acknowledged take. Reports the first violation of each kind."""
     found: dict[str, Finding] = {}
     takes: dict[int, Event] = {}
-    by_report: dict[int, list[Event]] = defaultdict(list)
-    for take in _of(events, "took"):
+    by_claim: dict[tuple[int, int], list[Event]] = defaultdict(list)
+    # For each server and report, the takes that raised its epoch, in the order of their time.
+    rises: dict[tuple[object, int], list[Event]] = defaultdict(list)
+    for take in sorted(_of(events, "took"), key=itemgetter("at")):
         if (earlier := takes.setdefault(take["epoch"], take)) is not take:
             says = f"epoch {take['epoch']} was issued by server {earlier['server']} and by server {take['server']}"
             found.setdefault("epoch-repeated", Finding("epoch-repeated", REPLICATED_LOCK, says, [earlier, take]))
-        by_report[take["report"]].append(take)
+        by_claim[take["report"], take["epoch"]].append(take)
+        known = rises[take["server"], take["report"]]
+        if not known or take["epoch"] > known[-1]["epoch"]:
+            known.append(take)
 
     for write in _of(events, "wrote"):
         says = f"server {write['server']} accepted a write of report {write['report']} under epoch {write['epoch']}"
-        own = [take for take in by_report[write["report"]] if take["epoch"] == write["epoch"]]
+        own = by_claim[write["report"], write["epoch"]]
         if own and all(take["server"] != write["server"] for take in own):
             found.setdefault("stale-write", Finding("stale-write", REPLICATED_LOCK, f"{says}, which server {own[0]['server']} had issued", [own[0], write]))
-        for take in by_report[write["report"]]:
-            if take["server"] == write["server"] and take["epoch"] > write["epoch"] and take["at"] < write["sent"]:
-                found.setdefault("stale-write", Finding("stale-write", REPLICATED_LOCK, f"{says}, after epoch {take['epoch']} had taken it", [take, write]))
+
+        known = rises[write["server"], write["report"]]
+        later = bisect_right(known, write["epoch"], key=itemgetter("epoch"))
+        if later < len(known) and (take := known[later])["at"] < write["sent"]:
+            found.setdefault("stale-write", Finding("stale-write", REPLICATED_LOCK, f"{says}, after epoch {take['epoch']} had taken it", [take, write]))
     return list(found.values())
 
 
