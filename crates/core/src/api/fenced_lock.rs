@@ -511,3 +511,15 @@ pub struct BoundaryStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 }
+
+/// The annotation with the last `spec.epochFloor` that `fencedlock recover` has set. A higher value states that
+/// any restore has ended.
+pub const RECOVERED_FLOOR_ANNOTATION: &str = "fencedlock.dev/recovered-floor";
+
+impl FencedLock {
+    /// The floor of the last `fencedlock recover`.
+    pub fn recovered_floor(&self) -> Option<u64> {
+        let annotations = self.metadata.annotations.as_ref()?;
+        annotations.get(RECOVERED_FLOOR_ANNOTATION)?.parse().ok()
+    }
+}

@@ -44,7 +44,7 @@ pub use external::{ExternalBoundary, IdempotencyKey, Ledger, ReceiverCheck};
 pub use fenced_lock::{
     BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock,
     FencedLockSpec, FencedLockStatus, Identity, Lapse, LeaseCoordinator, LockClass, OwnerGrant,
-    OwnerStatus, OwnerTerm, Replay, Rollout, TokenKind, Verdict,
+    OwnerStatus, OwnerTerm, RECOVERED_FLOOR_ANNOTATION, Replay, Rollout, TokenKind, Verdict,
 };
 pub use guard_mode::GuardMode;
 pub use kubernetes::{
@@ -66,7 +66,6 @@ pub use replication::{
 };
 pub use service_account::{InFlight, Refuse, ServiceAccountBoundary, WriteException};
 pub use write_boundary::{
-    BoundaryType, DRILL_ANNOTATION, LockRef, ProofSchedule, RECOVERED_FLOOR_ANNOTATION,
-    RiskAcceptance, SHUT_OUT_ANNOTATION, WriteBoundary, WriteBoundarySpec, WritesPerEpoch,
-    named_lock,
+    BoundaryType, DRILL_ANNOTATION, LockRef, ProofSchedule, RiskAcceptance, SHUT_OUT_ANNOTATION,
+    WriteBoundary, WriteBoundarySpec, WritesPerEpoch, named_lock,
 };

@@ -15,7 +15,6 @@ use super::{
     deletion_policy::DeletionPolicy,
     duration::ShortDuration,
     external::ExternalBoundary,
-    fenced_lock::FencedLock,
     guard_mode::GuardMode,
     kubernetes::KubernetesBoundary,
     mysql::MySqlBoundary,
@@ -239,18 +238,6 @@ pub const DRILL_ANNOTATION: &str = "fencedlock.dev/drill";
 /// The annotation that records why the last owner of a lock outside Kubernetes was fenced. Its value is
 /// `spec.epochFloor`, a space and the reason. Set by `fencedlock revoke` and `fencedlock recover`.
 pub const SHUT_OUT_ANNOTATION: &str = "fencedlock.dev/shut-out";
-
-/// The FencedLock annotation with the last `spec.epochFloor` that `fencedlock recover` has set. A higher value states that
-/// any restore has ended.
-pub const RECOVERED_FLOOR_ANNOTATION: &str = "fencedlock.dev/recovered-floor";
-
-impl FencedLock {
-    /// The floor of the last `fencedlock recover`.
-    pub fn recovered_floor(&self) -> Option<u64> {
-        let annotations = self.metadata.annotations.as_ref()?;
-        annotations.get(RECOVERED_FLOOR_ANNOTATION)?.parse().ok()
-    }
-}
 
 impl WriteBoundary {
     /// Returns the ID of the requested drill. Values that are empty or longer than 64 characters are ignored.
