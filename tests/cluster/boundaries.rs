@@ -595,16 +595,16 @@ async fn a_backend_that_is_not_implemented_proves_and_activates_nothing() {
         "the next step: {}",
         failed.message
     );
+    // Its first status may be from before the lock existed.
     let boundary = lab.until_boundary(
         "db",
-        "a verdict",
+        "BackendNotImplemented",
         |b: Option<&fencedlock_core::api::WriteBoundary>| {
             b.and_then(|b| b.status.as_ref())
-                .is_some_and(|s| s.verdict.is_some())
+                .is_some_and(|s| s.reason.as_deref() == Some("BackendNotImplemented"))
         },
     );
     let status = boundary.await.status.unwrap();
-    assert_eq!(status.reason.as_deref(), Some("BackendNotImplemented"));
     assert!(
         status
             .conditions
