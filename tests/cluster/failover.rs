@@ -1,11 +1,13 @@
 //! Restarts, promotions and loads of PostgreSQL, with a real operator.
 
+use std::time::Duration;
+
 use fencedlock_core::{
     api::{FencedLockStatus, Verdict, WriteBoundary},
     epoch::{Epoch, Holder},
 };
 use fencedlock_lab::{Lab, lease::acquired_at};
-use fencedlock_store::{ConnectionSource, Connector, Owner};
+use fencedlock_store::{ConnectionSource, Connector, Owner, Timers};
 use fencedlock_test_servers::postgres::{Db, Server, connect, sqlstate, text, until};
 use fencedlock_testkit::eventually;
 use k8s_openapi::api::core::v1::{Event, Secret};
@@ -123,7 +125,17 @@ fn shell(db: &Db, script: &str) -> String {
 async fn a_restart_interrupts_the_owner_of_a_lease_and_changes_no_verdict() {
     let (lab, server) = (Lab::new().await, Server::start("restarted", &[]));
     let db = Db::on(&server).await;
-    let operator = keys::start(&lab, &db, critical_lock(), rarely_proven(&db, "Enforce")).await;
+    lab.share_secret(&db).await;
+    lab.declare_spec("a", critical_lock()).await;
+    lab.declare_boundary("db", rarely_proven(&db, "Enforce"))
+        .await;
+
+    // A busy disk can prolong the crash recovery into an outage, which is rightly reported.
+    let timers = Timers {
+        outage_tolerance: Duration::from_hours(1),
+        ..Timers::default()
+    };
+    let operator = lab.operator_with_timers(timers).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
     lab.until("a", "Enforced", is_enforced).await;
@@ -138,7 +150,11 @@ async fn a_restart_interrupts_the_owner_of_a_lease_and_changes_no_verdict() {
     operator.stop().await;
     server.command("crash");
     assert_eq!(write(&db, &claim).await, "40001");
-    assert_eq!(revoke(&lab, &["--timeout", "1s"]).0, 2);
+    let (code, output, errors) = revoke(&lab, &["--timeout", "1s"]);
+    assert!(
+        code == 2 && output.contains("revoking the term"),
+        "{output}{errors}"
+    );
     let _operator = lab.operator_with_short_timers().await;
     until_write(&db, &claim, "40001", "FL002").await;
 }

@@ -291,7 +291,8 @@ impl Lab {
         .await
     }
 
-    async fn operator_with_timers(&self, timers: Timers) -> RunningOperator {
+    /// Like [`Self::operator_with_defaults`], with other timers.
+    pub async fn operator_with_timers(&self, timers: Timers) -> RunningOperator {
         let settings = Settings {
             scope: Scope::Namespaces(vec![self.namespace.clone()]),
             ..Settings::default()
