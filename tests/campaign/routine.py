@@ -37,12 +37,13 @@ NEIGHBOUR_RULES = [
 """What operators that run workloads usually may do, besides binding one role."""
 
 
-def neighbour_rbac(may_bind_any_role: bool) -> list[Object]:
-    """The ClusterRole and binding of an operator that has nothing to do with any lock."""
+def neighbour_rbac(includes_workers: bool) -> list[Object]:
+    """The ClusterRole and binding of an operator that has nothing to do with any lock. With `includes_workers`, every account may bind every role."""
     common = {"apiVersion": f"{RBAC}/v1", "metadata": {"name": NEIGHBOUR}}
     role = {"apiGroup": RBAC, "kind": "ClusterRole", "name": NEIGHBOUR}
-    subject = {"kind": "ServiceAccount", "name": NEIGHBOUR, "namespace": NEIGHBOUR}
-    bind = {"apiGroups": [RBAC], "resources": ["clusterroles"], "resourceNames": [] if may_bind_any_role else ["view"], "verbs": ["bind"]}
+    every_account = {"apiGroup": RBAC, "kind": "Group", "name": "system:serviceaccounts"}
+    subject = every_account if includes_workers else {"kind": "ServiceAccount", "name": NEIGHBOUR, "namespace": NEIGHBOUR}
+    bind = {"apiGroups": [RBAC], "resources": ["clusterroles"], "resourceNames": [] if includes_workers else ["view"], "verbs": ["bind"]}
     binding = {**common, "kind": "ClusterRoleBinding", "roleRef": role, "subjects": [subject]}
     return [{**common, "kind": "ClusterRole", "rules": [*NEIGHBOUR_RULES, bind]}, binding]
 
@@ -190,7 +191,7 @@ class Routine:
         if self._has_neighbour:
             self._world.kubectl("delete", "clusterrole,clusterrolebinding", NEIGHBOUR)
         else:
-            self._world.apply(*neighbour_rbac(may_bind_any_role=self._world.defect == "neighbour-binds-any-role"))
+            self._world.apply(*neighbour_rbac(includes_workers=self._world.defect == "workers-bind-any-role"))
         self._has_neighbour = not self._has_neighbour
 
     def _idle_jobs(self) -> None:
