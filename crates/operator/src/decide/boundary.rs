@@ -34,6 +34,7 @@ use super::{
     failover, observing,
     problems::{self, ProblemFacts},
     refusals::Refusals,
+    rollback,
 };
 
 /// The shortest time until a standby is forgotten. It may be overdue until the store answers again.
@@ -206,12 +207,10 @@ fn fence_rolled_back(
     let before = boundary.status.as_ref()?.fence.as_ref()?;
     let now = seen?.as_ref().map(|(epoch, _)| *epoch);
 
-    let position = now.map_or_else(|| "gone".to_owned(), |epoch| format!("at epoch {epoch}"));
-    let restored = boundary.spec.type_.kind().rollback_cause;
     let next_step = match lock_state {
         LockState::Found {
             active: Some(_), ..
-        } => "The operator raises it again",
+        } => rollback::RAISED_AGAIN,
         lock_state if lock_state.is_missed_by(seen?.as_ref()) => {
             "The lock has no owner, so the operator raises it again without a holder"
         }
@@ -219,11 +218,9 @@ fn fence_rolled_back(
         _ => "Run fencedlock recover",
     };
 
-    let text = format!(
-        "the fence was at epoch {} and is {position}: the {restored}. {next_step}",
-        before.epoch
-    );
-    is_rolled_back(boundary, now).then_some(text)
+    let (from, to) = (before.epoch.get(), now.map(Epoch::get));
+    is_rolled_back(boundary, now)
+        .then(|| rollback::describe(boundary.spec.type_, from, to, next_step))
 }
 
 /// The next value of `status.limits`.

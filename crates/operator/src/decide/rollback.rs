@@ -1,6 +1,11 @@
 //! The one rule about restores that no guard can apply itself (docs/development/design.md, Recovery). Pure.
 
+use fencedlock_core::api::BoundaryType;
+
 use super::events::EventDraft;
+
+/// The next step after the rollback of a fence whose lock has an owner.
+pub(super) const RAISED_AGAIN: &str = "The operator raises it again";
 
 /// Compares the epochs that polls read at one boundary with the higher of the last poll and the status.
 #[derive(Clone, Copy, Debug)]
@@ -39,12 +44,15 @@ impl EpochWatch {
 }
 
 /// The Event for a fence that the operator moves, and that has fallen.
-pub(crate) fn fence_fell(from: u64, to: u64) -> EventDraft {
-    let note = format!(
-        "the fence was at epoch {from} and is at epoch {to}: the database was restored or lost commits. The operator \
-         raises it again"
-    );
-    super::events::fence_rolled_back(&note)
+pub(crate) fn fence_fell(type_: BoundaryType, from: u64, to: u64) -> EventDraft {
+    super::events::fence_rolled_back(&describe(type_, from, Some(to), RAISED_AGAIN))
+}
+
+/// The message for a fence that has fallen to an epoch, or that is gone.
+pub(super) fn describe(type_: BoundaryType, from: u64, to: Option<u64>, next_step: &str) -> String {
+    let position = to.map_or_else(|| "gone".to_owned(), |epoch| format!("at epoch {epoch}"));
+    let cause = type_.kind().rollback_cause;
+    format!("the fence was at epoch {from} and is {position}: the {cause}. {next_step}")
 }
 
 #[cfg(test)]

@@ -54,7 +54,8 @@ fn follow(shard: &Arc<Shard>, key: &ObjectKey, watch: &Mutex<EpochWatch>, fence:
     };
 
     if !lock.spec.is_taken_at(&boundary.spec) {
-        let event = fallen_from.map(|from| rollback::fence_fell(from, fence.epoch));
+        let event =
+            fallen_from.map(|from| rollback::fence_fell(boundary.spec.type_, from, fence.epoch));
         shard
             .writers
             .events
