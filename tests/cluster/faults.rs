@@ -300,6 +300,43 @@ async fn restored_permission_is_noticed_without_an_event() {
     lab.until_active("a", 2, "y").await;
 }
 
+#[tokio::test]
+async fn a_lock_counts_as_failing_until_a_reconcile_succeeds() {
+    let lab = Lab::new().await;
+    let fails = Sender::new(true);
+    let gate = fails.subscribe();
+    let client = intercepted(
+        lab.operator_client().await,
+        move |request: Request<Body>, inner: Client| {
+            let is_failing =
+                request.uri().path().ends_with("/fencedlocks/a/status") && *gate.borrow();
+            async move {
+                if is_failing {
+                    return Ok(Response::builder().status(503).body(Body::empty()).unwrap());
+                }
+                Ok(inner.send(request).await?)
+            }
+        },
+    );
+    let operator =
+        lab.operator_with_client(client, &[&lab.namespace], lab.built_in_backends().await);
+    let until_failing = async |count: u8| {
+        let line = format!(
+            "fencedlock_objects_failing{{kind=\"FencedLock\",category=\"unavailable\"}} {count}\n"
+        );
+        until(&operator, "/metrics", |_, text| text.contains(&line)).await;
+    };
+
+    lab.declare("a", "EfficiencyOnly").await;
+    lab.declare("healthy", "EfficiencyOnly").await;
+    lab.until("healthy", "a verdict", |status| status.verdict.is_some())
+        .await;
+    until_failing(1).await;
+
+    fails.send_replace(false);
+    until_failing(0).await;
+}
+
 /// Waits until a reconcile of this kind has started.
 async fn until_reconciled(operator: &RunningOperator, kind: &str) {
     let zero = format!("fencedlock_reconciles_total{{kind=\"{kind}\"}} 0\n");

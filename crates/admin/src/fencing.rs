@@ -200,6 +200,17 @@ mod tests {
     }
 
     #[test]
+    fn a_fence_that_was_not_read_before_the_revocation_is_unproven() {
+        for (unread, is_fenced) in [("b", false), ("another", true)] {
+            let spec = json!({"type": "Postgres", "mode": "Enforce"});
+            let mut report = report(&spec, "Proven", 7, &refused());
+
+            report.doubt_unread(&[unread.to_owned()]);
+            assert_eq!(report.is_fenced(), is_fenced, "{unread}");
+        }
+    }
+
+    #[test]
     fn keys_are_fenced_only_once_the_floor_is_applied() {
         let keyed = json!({"external": {"system": "Redis", "token": "None", "epochs": "Database"}});
         for (fence, applied_floor, is_fenced) in [

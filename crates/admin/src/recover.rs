@@ -460,7 +460,11 @@ mod tests {
 
     /// A lock on a mock API server, and its count of patches. The first `conflicts` patches fail, and each
     /// raises the floor by `floor_step`.
-    fn mock_lock(conflicts: u64, floor_step: u64) -> (LockHandle, Arc<AtomicU64>) {
+    fn mock_lock(
+        conflicts: u64,
+        floor_step: u64,
+        boundaries: Vec<Value>,
+    ) -> (LockHandle, Arc<AtomicU64>) {
         let patches = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&patches);
         let service = tower::service_fn(move |request: Request<Body>| {
@@ -481,7 +485,7 @@ mod tests {
             let (code, body) = match request.uri().path().rsplit('/').next() {
                 _ if is_patch && version < conflicts => failure(409, "Conflict"),
                 Some("a") => (200, lock),
-                Some("writeboundaries") => (200, json!({"metadata": {}, "items": []})),
+                Some("writeboundaries") => (200, json!({"metadata": {}, "items": boundaries})),
                 _ => failure(404, "NotFound"),
             };
             async move {
@@ -502,7 +506,7 @@ mod tests {
     #[tokio::test]
     async fn conflicting_patch_is_retried_and_a_changed_plan_is_confirmed_again() {
         for (floor_step, expected) in [(0, vec![100]), (1, vec![100, 101, 102, 103])] {
-            let (handle, patches) = mock_lock(3, floor_step);
+            let (handle, patches) = mock_lock(3, floor_step, Vec::new());
             let mut confirmed = Vec::new();
             let confirm = |proposal: &RecoveryProposal| {
                 confirmed.push(proposal.plan.floor);
@@ -520,8 +524,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_restored_lock_gets_a_floor_above_the_recoveries_that_its_boundary_has_followed() {
+        let boundary = json!({
+            "apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": "db"},
+            "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Enforce"},
+            "status": {"installedAtFloor": 5_000},
+        });
+        let (handle, _) = mock_lock(0, 0, vec![boundary]);
+
+        let proposal = propose(&handle, OPTIONS, None).await.unwrap();
+        assert_eq!(proposal.plan.floor, 5_100);
+    }
+
+    #[tokio::test]
     async fn recovery_fails_after_repeated_conflicts() {
-        let (handle, patches) = mock_lock(u64::MAX, 0);
+        let (handle, patches) = mock_lock(u64::MAX, 0, Vec::new());
         let error = request(&handle, OPTIONS, |_| Result::Ok(true))
             .await
             .err()

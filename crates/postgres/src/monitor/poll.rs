@@ -80,7 +80,7 @@ impl DatabasePoller {
         let connection = PollConnection {
             pool,
             session: None,
-            has_lease_owners: false,
+            watches_for_restart: false,
             keeps_session: false,
             is_lost: false,
         };
@@ -114,8 +114,9 @@ struct PollConnection<'a> {
     session: Option<KeptSession>,
     /// Whether the boundaries are so many that the session stays open between rounds.
     keeps_session: bool,
-    /// Whether a restart keeps an owner out until the next round. The session then stays open to notice it.
-    has_lease_owners: bool,
+    /// Whether a restart could keep the owner of a Lease out until the next round. The session then stays open to
+    /// notice it.
+    watches_for_restart: bool,
     /// Whether the last round lost the server.
     is_lost: bool,
 }
@@ -143,7 +144,7 @@ impl Rounds<Member> for PollConnection<'_> {
     }
 
     async fn until_reconnected(&mut self) {
-        if !self.has_lease_owners && !self.keeps_session {
+        if !self.watches_for_restart && !self.keeps_session {
             return std::future::pending().await;
         }
 
@@ -237,10 +238,10 @@ impl PollConnection<'_> {
         }
 
         // A round of the new members alone says nothing about the others.
-        self.has_lease_owners &= members.len() < total;
-        self.has_lease_owners |= members.iter().any(|member| member.may_have_lease_owner());
+        self.watches_for_restart &= members.len() < total;
+        self.watches_for_restart |= members.iter().any(|member| member.may_have_lease_owner());
 
-        if self.has_lease_owners || self.keeps_session {
+        if self.watches_for_restart || self.keeps_session {
             self.session = Some(KeptSession::new(self.pool, session));
         }
         Ok(())
@@ -257,7 +258,7 @@ impl PollConnection<'_> {
         };
 
         let now = tokio::time::Instant::now();
-        let (_, session) = if self.keeps_session || self.has_lease_owners {
+        let (_, session) = if self.keeps_session || self.watches_for_restart {
             // A session from the pool would keep the caches of its earlier work.
             self.pool
                 .connect_or_reuse(now, || open.filter(|session| !session.is_full()))

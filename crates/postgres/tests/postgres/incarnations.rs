@@ -1,15 +1,20 @@
 //! A claim is valid only in the incarnation that admitted it. No operator runs here, unless a test says so.
 
-use std::{cell::Cell, collections::HashSet};
+use std::{cell::Cell, collections::HashSet, sync::Arc, time::Duration};
 
 use fencedlock_core::{api::GuardMode, epoch::recover::MARGIN};
-use fencedlock_store::{Activation, Backend, ExamineRequest};
+use fencedlock_postgres::Postgres;
+use fencedlock_store::{Activation, Backend, ExamineRequest, PolledFence, StoreError};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
     postgres::{Server, connect, is_proven, text, until},
 };
 use fencedlock_testkit::eventually;
 use futures::future::join_all;
+use tokio::{
+    sync::mpsc::{UnboundedReceiver, unbounded_channel},
+    task::JoinSet,
+};
 
 use crate::{
     locks::{KINDS, Kind, Lock, activate, output, owner, server},
@@ -401,66 +406,102 @@ async fn a_hold_outlasts_the_upgrade_to_a_guard_with_incarnations() {
 }
 
 /// The period of the polls is far longer than the test.
+/// The polls of one boundary.
+struct Polls {
+    results: UnboundedReceiver<Result<Option<PolledFence>, StoreError>>,
+    _task: JoinSet<()>,
+}
+
+impl Polls {
+    fn start(boundary: Postgres, period: Duration) -> Self {
+        let (sender, results) = unbounded_channel();
+        let on_poll = Arc::new(move |result| drop(sender.send(result)));
+        let follow = boundary
+            .with_poll_period(period)
+            .follow(Arc::new(drop), on_poll);
+
+        let mut task = JoinSet::new();
+        task.spawn(follow.unwrap());
+        Self {
+            results,
+            _task: task,
+        }
+    }
+
+    /// Waits for a poll that the server answers.
+    async fn next_answer(&mut self) -> Option<PolledFence> {
+        eventually("a poll", async || {
+            self.results
+                .try_recv()
+                .ok()
+                .and_then(Result::ok)
+                .ok_or("none")
+        })
+        .await
+    }
+}
+
+async fn drop_database(server: &Server, lock: &Lock) -> String {
+    let root = connect(&server.url("postgres", "postgres")).await;
+    run(&root, &format!("drop database {}", lock.world.db.name)).await
+}
+
 #[tokio::test]
 async fn a_restart_is_reported_without_waiting_for_the_next_poll() {
     let server = Server::start("noticed", &[]);
     let lock = Lock::installed(&server, Kind::Lease, &[]).await;
     lock.take(7).await;
-
-    let (sender, mut polls) = tokio::sync::mpsc::unbounded_channel();
-    let boundary = lock
-        .world
-        .boundary()
-        .with_poll_period(std::time::Duration::from_hours(1));
-    let on_poll = std::sync::Arc::new(move |result| drop(sender.send(result)));
-    let follow = tokio::spawn(boundary.follow(std::sync::Arc::new(drop), on_poll).unwrap());
-    let mut next_fence = async || {
-        eventually("a poll", async || {
-            polls
-                .try_recv()
-                .ok()
-                .and_then(|poll| poll.ok()?)
-                .ok_or("none")
-        })
-        .await
-    };
-    assert!(!next_fence().await.awaits_activation);
+    let mut polls = Polls::start(lock.world.boundary(), Duration::from_hours(1));
+    assert!(!polls.next_answer().await.unwrap().awaits_activation);
 
     server.command("crash");
-    let fence = next_fence().await;
+    let fence = polls.next_answer().await.unwrap();
     assert_eq!((fence.epoch, fence.awaits_activation), (7, true));
 
     // The session that notices it does not keep a restore from dropping the database.
-    let root = connect(&server.url("postgres", "postgres")).await;
-    assert_eq!(
-        run(&root, &format!("drop database {}", lock.world.db.name)).await,
-        "ok"
-    );
-    follow.abort();
+    assert_eq!(drop_database(&server, &lock).await, "ok");
 }
 
 #[tokio::test]
-async fn a_database_can_be_dropped_while_a_poll_connects() {
-    let server = Server::start("dropped", &[]);
-    let lock = Lock::installed(&server, Kind::Lease, &[]).await;
+async fn a_restart_is_reported_before_any_poll_has_seen_the_guard() {
+    let server = Server::start("just-installed", &[]);
+    let lock = Lock::declared(&server, Kind::Lease, &[]).await;
+    let mut polls = Polls::start(lock.world.boundary(), Duration::from_hours(1));
+    assert!(polls.next_answer().await.is_none());
     lock.take(7).await;
-    // This ends the test's own sessions.
+
     server.command("crash");
+    let fence = polls.next_answer().await.unwrap();
+    assert_eq!((fence.epoch, fence.awaits_activation), (7, true));
+}
 
-    // A poll begins while the statement waits for the session of the one before.
-    let (sender, mut polls) = tokio::sync::mpsc::unbounded_channel();
-    let boundary = lock
-        .world
-        .boundary()
-        .with_poll_period(std::time::Duration::from_secs(1));
-    let on_poll = std::sync::Arc::new(move |result| drop(sender.send(result)));
-    let follow = tokio::spawn(boundary.follow(std::sync::Arc::new(drop), on_poll).unwrap());
-    polls.recv().await.unwrap().unwrap();
+#[tokio::test]
+async fn a_database_can_be_dropped_while_it_is_polled() {
+    let server = Server::start("dropped", &[]);
 
-    let root = connect(&server.url("postgres", "postgres")).await;
-    assert_eq!(
-        run(&root, &format!("drop database {}", lock.world.db.name)).await,
-        "ok"
-    );
-    follow.abort();
+    // The polls of ten boundaries keep their session from round to round.
+    for count in [1, 10] {
+        let lock = Lock::installed(&server, Kind::Lease, &[]).await;
+        lock.take(7).await;
+        // This ends the test's own sessions.
+        server.command("crash");
+
+        let first = lock.world.boundary();
+        let others = (1..count).map(|n| {
+            let name = format!("other-{n}");
+            lock.world
+                .boundary_of(&name, &name)
+                .with_database_of(&first)
+        });
+        let mut polls: Vec<_> = others
+            .chain([first.clone()])
+            .map(|boundary| Polls::start(boundary, Duration::from_secs(1)))
+            .collect();
+        for polls in &mut polls {
+            polls.next_answer().await;
+        }
+
+        // A poll begins while the statement waits for the session of the one before.
+        assert_eq!(drop_database(&server, &lock).await, "ok", "{count}");
+    }
 }
