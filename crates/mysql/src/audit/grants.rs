@@ -170,12 +170,6 @@ impl Grantee {
         }
 
         grants.extend(self.for_termination(own));
-        let lists_replicas = "REPLICATION MASTER ADMIN";
-        grants.extend(
-            (is_mariadb && !own.has(lists_replicas, GLOBAL))
-                .then(|| self.grant(lists_replicas, GLOBAL)),
-        );
-
         grants
     }
 }
