@@ -188,6 +188,7 @@ impl PollConnection<'_> {
             Err(ExamineError::Inconclusive(error)) => return Err(error),
         };
 
+        let connected_at = tokio::time::Instant::now();
         let mut round = Round::begin(&session).await?;
         let markers = markers::read(&session, queries).await?;
 
@@ -242,7 +243,7 @@ impl PollConnection<'_> {
         self.watches_for_restart |= members.iter().any(|member| member.may_have_lease_owner());
 
         if self.watches_for_restart || self.keeps_session {
-            self.session = Some(KeptSession::new(self.pool, session));
+            self.session = Some(KeptSession::new(self.pool, session, connected_at));
         }
         Ok(())
     }

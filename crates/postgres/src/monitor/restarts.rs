@@ -8,7 +8,7 @@ use fencedlock_store::{
     poller::{in_time, step},
     scheduler::{Idle, Work},
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::{Session, connection::pool::Pool};
@@ -27,11 +27,14 @@ const IS_IN_THE_WAY: &str = "select exists (select from pg_locks l join pg_datab
 pub(super) struct KeptSession {
     session: Idle<Session>,
     ended: CancellationToken,
+    /// When it was last known to be in no statement's way.
+    checked_at: Instant,
 }
 
 impl KeptSession {
-    pub(super) fn new(pool: &Pool, session: Session) -> Self {
+    pub(super) fn new(pool: &Pool, session: Session, checked_at: Instant) -> Self {
         Self {
+            checked_at,
             ended: session.ended.clone(),
             session: pool.keep(session),
         }
@@ -46,8 +49,8 @@ impl KeptSession {
 /// Resolves when the server ends the kept session, or stops answering on it. Closes the session if it is in a
 /// statement's way, and never resolves without one.
 pub(super) async fn until_lost(pool: &Pool, kept: &mut Option<KeptSession>) {
-    while let Some(ended) = kept.as_ref().map(|kept| kept.ended.clone()) {
-        timeout(CHECK_PERIOD, ended.cancelled())
+    while let Some(open) = kept {
+        timeout_at(open.checked_at + CHECK_PERIOD, open.ended.cancelled())
             .await
             .unwrap_or_default();
 
@@ -59,7 +62,7 @@ pub(super) async fn until_lost(pool: &Pool, kept: &mut Option<KeptSession>) {
         let Ok(session) = give_way(pool, session).await else {
             return;
         };
-        *kept = session.map(|session| KeptSession::new(pool, session));
+        *kept = session.map(|session| KeptSession::new(pool, session, Instant::now()));
     }
 
     pending::<()>().await;
