@@ -10,6 +10,7 @@
 #   reload  read its settings again
 #   copy    shut it down, copy its files, and start it again
 #   revert  end it, and start it from that copy
+#   restore POINT       end it, and replay its log onto that copy up to this restore point; needs wal_keep_size
 #   standby DIRECTORY   start a streaming standby of it there; prints `ready PORT`
 #   promote             make that standby a primary, after this server was ended for good
 #   upgrade MAJOR       upgrade it with pg_upgrade to that later version
@@ -80,6 +81,11 @@ answer() { if "$@"; then echo ok; else echo failed; fi; }
 crash() { stop "$data" immediate && start "$data" "$own"; }
 cold_copy() { stop "$data" fast && as cp -a "$data" "$data.copy" && start "$data" "$own"; }
 revert() { stop "$data" immediate && rm -rf "$data" && as cp -a "$data.copy" "$data" && start "$data" "$own"; }
+restore() { # restore POINT: it serves reads before it is promoted
+  stop "$data" immediate && mv "$data/pg_wal" "$dir/archive" && rm -rf "$data" && as cp -a "$data.copy" "$data" || return
+  printf '%s\n' "restore_command = 'cp $dir/archive/%f %p'" "recovery_target_name = '$1'" "recovery_target_action = promote" >> "$data/postgresql.auto.conf"
+  as touch "$data/recovery.signal" && start "$data" "$own"
+}
 reload() { as "$bin/pg_ctl" --pgdata="$data" --silent reload > /dev/null 2>&1; }
 copy() { # copy DIRECTORY: prints the port that it serves on.
   local attempt other begin="pg_backup_start('standby', true)" end='pg_backup_stop()'
@@ -117,7 +123,7 @@ while read -r command argument; do
   case $command in
     crash | reload | promote | revert) answer "$command" ;;
     copy) answer cold_copy ;;
-    upgrade) answer upgrade "$argument" ;;
+    restore | upgrade) answer "$command" "$argument" ;;
     stop) answer stop "$data" immediate ;;
     start) answer start "$data" "$own" ;;
     standby)

@@ -141,6 +141,23 @@ async fn no_claim_passes_on_a_cold_copy() {
 }
 
 #[tokio::test]
+async fn no_claim_passes_after_a_point_in_time_restore() {
+    let server = Server::start("point-in-time", &["wal_keep_size=1GB"]);
+    let root = async || connect(&server.url("postgres", "postgres")).await;
+    let locks = Lock::all(&server, &[]).await;
+    server.command("copy");
+
+    // Only the log has these takes.
+    let former = take_all(&locks, 1).await;
+    text(&root().await, "select pg_create_restore_point('taken')").await;
+    let lost = take_all(&locks, 2).await;
+
+    server.command("restore taken");
+    until(&root().await, "select pg_is_in_recovery()", "f").await;
+    assert_eq!(results_on(server.port, locks, former, lost).await, REFUSED);
+}
+
+#[tokio::test]
 async fn no_claim_passes_on_a_standby_that_was_promoted_without_the_last_take() {
     let server = Server::start("lossy-promotion", &[]);
     let locks = Lock::all(&server, &[]).await;
