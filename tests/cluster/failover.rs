@@ -322,7 +322,8 @@ async fn a_lost_guard_is_awaited_until_a_dump_or_a_recovery_brings_it() {
         })
         .await;
     };
-    text(&db.admin, "drop schema fencedlock cascade; drop table t").await;
+    db.drop_guards().await;
+    text(&db.admin, "drop table t").await;
     until_awaited().await;
     assert!(
         lab.fencedlock(&["status", "a"])
@@ -348,7 +349,7 @@ async fn a_lost_guard_is_awaited_until_a_dump_or_a_recovery_brings_it() {
     lab.until("a", "Enforced", is_enforced).await;
 
     let second = take(&lab, &db, "k").await;
-    text(&db.admin, "drop schema fencedlock cascade").await;
+    db.drop_guards().await;
     until_awaited().await;
     let (code, output) = recover(&lab, &["--yes"]);
     assert_eq!(code, 0, "{output}");

@@ -460,10 +460,7 @@ async fn fence_above_the_grant_updates_the_verdict_and_epoch() {
         .await,
         "FL002"
     );
-    db.admin
-        .batch_execute("drop schema fencedlock cascade")
-        .await
-        .unwrap();
+    db.drop_guards().await;
     let status = until_verdict(&lab, BoundaryVerdict::Unproven, "Inconclusive").await;
     assert!(
         status

@@ -211,6 +211,12 @@ impl Db {
         }
     }
 
+    /// Drops the schema of the guards. If that deadlocks with a proof, the proof fails.
+    pub async fn drop_guards(&self) {
+        let sql = "set local deadlock_timeout = '1min'; drop schema fencedlock cascade";
+        text(&self.admin, sql).await;
+    }
+
     pub fn url(&self, role: &str) -> String {
         url(self.port, role, &self.name)
     }
