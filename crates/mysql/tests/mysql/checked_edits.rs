@@ -232,7 +232,7 @@ async fn a_lease_replaces_the_checks_only_with_triggers() {
 }
 
 #[tokio::test]
-async fn an_upgrade_adds_the_procedures_without_replacing_one() {
+async fn an_upgrade_adds_missing_procedures_and_replaces_only_outdated_ones() {
     const CREATED: &str = "select routine_name, created, routine_definition from information_schema.routines where \
                            routine_name in ('ticket', 'take_key', 'extend_key') order by 1";
     let server = Server::new();
@@ -262,7 +262,7 @@ async fn an_upgrade_adds_the_procedures_without_replacing_one() {
             .ends_with("-checked")
     );
 
-    // The earlier `take_key` refuses too. Only MariaDB can replace it without a gap.
+    // Only the current `take_key` says what to do.
     let earlier = include_str!("../../src/sql/migrations/format_4/take_key.sql")
         .replace("@login@", "cast(left(user(), char_length(user()) - locate('@', reverse(user()))) as binary)")
         .replace(
@@ -280,7 +280,7 @@ async fn an_upgrade_adds_the_procedures_without_replacing_one() {
         .await
         .unwrap();
     assert!(
-        refusal.starts_with("FL003") && refusal.contains("upgrade") == is_mariadb(),
+        refusal.starts_with("FL003") && refusal.contains("upgrade"),
         "{refusal}"
     );
 }

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use fencedlock_core::api::GuardMode;
 use fencedlock_test_servers::postgres::{Db, Server, until};
 use serde_json::Value;
 
@@ -26,7 +27,19 @@ async fn the_guard_survives_pg_upgrade_through_every_version() {
                     .await
                     .starts_with(&format!("{major}."))
             );
-            application.check(&format!("pg_upgrade to {major}")).await;
+
+            // The upgraded server is a new incarnation.
+            let earlier = match (application.world.mode, application.world.has_keys) {
+                (GuardMode::Observe, _) => "ok",
+                (GuardMode::Enforce, false) => "40001",
+                (GuardMode::Enforce, true) => "FL002",
+            };
+            assert_eq!(
+                application.writes().await,
+                ["ok", earlier, earlier],
+                "{major}"
+            );
+
             application.take_over(major).await;
             application.check(&format!("a takeover on {major}")).await;
         }
