@@ -27,6 +27,8 @@ use crate::{FindingsExt, backend::BackendExt};
 pub const OK: u16 = 0;
 /// The error of a Lease's claims until the fence is activated in the present incarnation.
 pub const DEFERRED: u16 = 1205;
+/// The error of MariaDB's snapshot isolation, for a locking read of a row that is newer than the snapshot.
+pub const SNAPSHOT_CONFLICT: u16 = 1020;
 pub const DEFINER_MISSING: u16 = 1449;
 pub const NO_CLAIM: u16 = 30001;
 pub const NOT_OWNER: u16 = 30002;
@@ -231,6 +233,20 @@ impl Server {
     /// Runs a script as root with the command-line client.
     pub fn sql(&self, script: &str) -> String {
         output(&mut self.client(), script).trim().to_owned()
+    }
+
+    pub fn has_snapshot_isolation(&self) -> bool {
+        self.sql("show global variables like 'innodb_snapshot_isolation'")
+            .ends_with("ON")
+    }
+
+    /// The error of a write whose snapshot is older than the fence: the guard's, unless the server refuses it first.
+    pub fn old_snapshot_error(&self, of_guard: u16) -> u16 {
+        if self.has_snapshot_isolation() {
+            SNAPSHOT_CONFLICT
+        } else {
+            of_guard
+        }
     }
 
     /// Runs a script as root, and returns the client's error.
@@ -522,8 +538,13 @@ pub fn enter(claims: &str) -> String {
     format!("call fencedlock.enter('{claims}')")
 }
 
+/// The backend of a boundary. It accepts `SnapshotConflicts`, which mode Observe needs by default since MariaDB 11.6.2.
 pub fn backend_at(url: String, authorities: Option<Vec<u8>>, boundary: &Value) -> MySql {
-    let boundary: WriteBoundary = serde_json::from_value(boundary.clone()).unwrap();
+    let mut boundary: WriteBoundary = serde_json::from_value(boundary.clone()).unwrap();
+    boundary
+        .spec
+        .accept_side_effects
+        .push("SnapshotConflicts".to_owned());
     MySql::new(ConnectionSource::Given { url, authorities }, &boundary).unwrap()
 }
 

@@ -26,7 +26,8 @@ async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64, pa
             );
             match session.code(&sql).await {
                 OK => has_written.set(has_written.get().max(mine)),
-                code => assert_eq!((code, session.code("rollback").await), (NOT_OWNER, OK)),
+                NOT_OWNER | SNAPSHOT_CONFLICT => _ = session.text("rollback").await,
+                code => panic!("{level}: error {code}"),
             }
         }
     };
@@ -183,7 +184,7 @@ async fn activation_waits_for_a_prepared_transaction() {
     assert_eq!(activate(&backend, 2).await, Activation::Activated);
     assert_eq!(
         next.code(INSERT).await,
-        NOT_OWNER,
+        server.old_snapshot_error(NOT_OWNER),
         "its snapshot lacks the late row"
     );
     assert_eq!(next.code(&format!("rollback; {INSERT}")).await, OK);

@@ -53,8 +53,9 @@ async fn lost_updates(server: &Server, level: &str) -> u32 {
             for _ in 0..2 {
                 match session.code(&increment).await {
                     OK => committed.set(committed.get() + 1),
-                    // MariaDB's snapshot isolation refuses with 1020.
-                    NOT_OWNER | 1020 => _ = session.text("rollback; do sleep(rand() / 20)").await,
+                    NOT_OWNER | SNAPSHOT_CONFLICT => {
+                        _ = session.text("rollback; do sleep(rand() / 20)").await
+                    }
                     code => panic!("{level}: error {code}"),
                 }
             }

@@ -64,8 +64,7 @@ async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
     primary.sql(&(script.replace("`fencedlock`@`%`", "`second`@`%`") + &script));
     primary.sql("drop user second");
     for mode in ["Observe", "Enforce", "Observe", "Observe"] {
-        let backend =
-            backend_at(url.clone(), None, &declared(mode)).accepting(&["FilteredReplicas"]);
+        let backend = backend_at(url.clone(), None, &declared(mode));
         assert_eq!(
             examine(&backend.with_database_epochs(Some(true)))
                 .await
@@ -120,6 +119,6 @@ async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() 
     assert_follows(&primary, &replica).await;
 
     // The twin: the accepted effect is real.
-    examine(&backend.accepting(&["FilteredReplicas"])).await;
+    examine(&backend.accepting(&["FilteredReplicas", "SnapshotConflicts"])).await;
     eventually("the replica to stop", async || has_stopped(&replica)).await;
 }

@@ -57,7 +57,9 @@ async fn lost_updates(server: &Server, level: &str) -> u32 {
             match session.code(&write).await {
                 OK => committed.set(committed.get() + 1),
                 // The server may break a deadlock between two writers and a take.
-                NOT_OWNER | 1213 => _ = session.text("rollback; do sleep(rand() / 20)").await,
+                NOT_OWNER | SNAPSHOT_CONFLICT | 1213 => {
+                    _ = session.text("rollback; do sleep(rand() / 20)").await
+                }
                 code => panic!("error {code}"),
             }
         }

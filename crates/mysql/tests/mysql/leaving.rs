@@ -260,10 +260,10 @@ async fn closing_waits_for_the_writes_without_a_claim_at_every_isolation_level()
             activate(&recreated, epoch).await;
             // A late opening by the deleted boundary changes nothing.
             deleted.open().await.unwrap();
-            let expected = if !is_sound && level == "repeatable read" {
-                OK
-            } else {
-                NO_CLAIM
+            let expected = match (level, is_sound) {
+                ("repeatable read", false) => OK,
+                ("repeatable read" | "serializable", _) => server.old_snapshot_error(NO_CLAIM),
+                _ => NO_CLAIM,
             };
             assert_eq!(reading.code(INSERT).await, expected, "{level}");
             reading.text("rollback").await;

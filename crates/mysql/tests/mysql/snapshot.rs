@@ -102,8 +102,10 @@ async fn sees_later_commit(server: &Server, writer: &mut Session) -> bool {
     writer.text("select count(*) from app.work; commit").await == "1"
 }
 
+/// A server without snapshot isolation, which would refuse an old snapshot before the guard does.
 fn server(options: &[&str]) -> Server {
-    let server = Server::with_options(options);
+    let server =
+        Server::with_options(&[&["--loose-innodb-snapshot-isolation=0"], options].concat());
     server.sql("create table app.work (n int)");
     server
 }
@@ -395,6 +397,7 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
         return assert_eq!(examine(&lock.backend).await.unproven_reason(), None);
     }
     server.sql("set global innodb_snapshot_isolation = on, binlog_format = 'MIXED'");
+    lock.backend = lock.backend.accepting(&[]);
     let report = examine(&lock.backend).await;
     assert_eq!(
         report.unproven_reason(),
@@ -423,7 +426,7 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
     lock.hand_over().await;
     assert_eq!(
         [web.code(INSERT).await, former.code(INSERT).await],
-        [OK, 1020]
+        [OK, SNAPSHOT_CONFLICT]
     );
     web.text("commit").await;
 

@@ -430,13 +430,12 @@ mod extended {
                 .await;
             assert!(next.starts_with("default/stock=3@"), "{next}");
             former.claim(&next).await;
-            assert!(
-                former
-                    .refusal(WRITE)
-                    .await
-                    .unwrap()
-                    .contains("snapshot is older")
-            );
+            let cause = if server.has_snapshot_isolation() {
+                "Record has changed"
+            } else {
+                "snapshot is older"
+            };
+            assert!(former.refusal(WRITE).await.unwrap().contains(cause));
             assert_eq!(
                 [
                     current.code(WRITE).await,
