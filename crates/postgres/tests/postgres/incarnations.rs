@@ -422,7 +422,6 @@ async fn a_hold_outlasts_the_upgrade_to_a_guard_with_incarnations() {
     }
 }
 
-/// The period of the polls is far longer than the test.
 /// The polls of one boundary.
 struct Polls {
     results: UnboundedReceiver<Result<Option<PolledFence>, StoreError>>,
@@ -463,6 +462,7 @@ async fn drop_database(server: &Server, lock: &Lock) -> String {
     run(&root, &format!("drop database {}", lock.world.db.name)).await
 }
 
+/// The period of the polls is far longer than the test.
 #[tokio::test]
 async fn a_restart_is_reported_without_waiting_for_the_next_poll() {
     let server = Server::start("noticed", &[]);
