@@ -12,7 +12,8 @@ import psycopg
 import pymysql
 import pytest
 import redis
-from libraries import languages
+from libraries import RELEASE, languages
+from remote_lock import RemoteLock, ScriptedLock
 from servers import TIMEOUT, MySql, eventually
 
 REPORT = "test/report"
@@ -25,8 +26,10 @@ OBSERVED = "test/observed"
 TESTED = "test/tested"
 # A lock with a Lease, on MySQL.
 LEADER = "test/leader"
-# The function that checks a claim of REPORT on PostgreSQL.
-LOCK_ENTER = f"lock:{hashlib.sha256(REPORT.encode()).hexdigest()[:16]}:enter"
+# The functions of REPORT on PostgreSQL.
+LOCK_TICKET, LOCK_BEGIN, LOCK_END, LOCK_ENTER = (
+    f"lock:{hashlib.sha256(REPORT.encode()).hexdigest()[:16]}:{operation}" for operation in ["ticket", "begin_hold", "end_hold", "enter"]
+)
 
 PROTOCOL = json.loads((Path(__file__).parent / "protocol.json").read_text(encoding="utf-8"))
 
@@ -51,8 +54,20 @@ def message(name: str, **values: str) -> str:
     return PROTOCOL["messages"][name].format(**values)
 
 
+def newer(reason: str) -> pytest.MarkDecorator:
+    """Skips a test with the last release's libraries. The reason says what they do instead."""
+    return pytest.mark.skipif(RELEASE is not None, reason=f"the last release's libraries {reason}")
+
+
+def knows_owner(access: str) -> bool:
+    """True if the library can tell which thread or task a hold or a transaction belongs to."""
+    return not WORKER_OF[access].startswith(("go", "node"))
+
+
 class Session:
     def __init__(self, port: int) -> None:
+        # It serves the holds of the kinds `remote…`.
+        self.lock: RemoteLock = ScriptedLock()
         with socket.create_connection(("127.0.0.1", port), TIMEOUT) as connection:
             self._file = connection.makefile("rw", encoding="utf-8")
 
@@ -63,8 +78,14 @@ class Session:
         print(*words, sep="\t", file=self._file, flush=True)
 
     def answer(self) -> tuple[str, str]:
-        outcome, _, value = self._file.readline().rstrip("\n").partition("\t")
-        return outcome, value
+        while True:
+            outcome, _, value = self._file.readline().rstrip("\n").partition("\t")
+            if outcome == "acquire":
+                self.send("yes" if self.lock.acquire() else "no")
+            elif outcome == "release":
+                self.send("ok" if self.lock.release() else "expired")
+            else:
+                return outcome, value
 
     def attempt(self, *words: object) -> tuple[str, str]:
         self.send(*words)
@@ -81,6 +102,18 @@ class Session:
     def lost(self, *words: object) -> str:
         return self.expect("lost", *words)
 
+    def reenter(self, name: str, key: str) -> str:
+        """Holds a key again, with a lock that grants that. The last release's libraries do not call the lock."""
+        return self.ok("hold", "redis" if RELEASE else "remote-reentrant", name, key)
+
+    def hold_with_procedures(self, name: str, key: str) -> str:
+        """The last release's libraries always allow procedures."""
+        return self.ok("hold" if RELEASE else "hold-procedures", "redis", name, key)
+
+    def end_lost_hold(self) -> None:
+        """The last release's libraries only log the loss."""
+        self.expect("ok" if RELEASE else "lost", "end")
+
     def lost_in_transaction(self, *words: object) -> None:
         """The refusal may already come when the transaction begins."""
         outcome, value = self.attempt("begin")
@@ -96,6 +129,7 @@ class Run:
     SESSION_ID = "pg_backend_pid()"
     CLAIM = "coalesce(current_setting('fencedlock.claim', true), '')"
     ENTER = "select fencedlock.enter(%s)"
+    TICKET_ROUTINE, BEGIN_ROUTINE, END_ROUTINE = LOCK_TICKET, LOCK_BEGIN, LOCK_END
     CONNECTIONS = "select sessions from pg_stat_database where datname = current_database()"
     REFUSAL = "does not own its key"
     FAILURE, FAILURE_MESSAGE = "select 1 / 0", "division by zero"
@@ -210,6 +244,7 @@ class MySqlRun(Run):
     SESSION_ID = "connection_id()"
     CLAIM = "coalesce(convert(@fencedlock_claim using utf8mb4), '')"
     ENTER = "call fencedlock.enter(%s)"
+    TICKET_ROUTINE, BEGIN_ROUTINE, END_ROUTINE = "ticket", "begin_hold", "end_hold"
     CONNECTIONS = "show global status like 'Connections'"
     REFUSAL = "is not from the owner"
     FAILURE, FAILURE_MESSAGE = "select * from missing", "doesn't exist"
@@ -226,7 +261,9 @@ class MySqlRun(Run):
         return connection
 
     def writes(self, access: str) -> list[tuple[str, ...]]:
-        return [("exec", self.insert("exec")), ("query", f"call add_item('{self.key}', 'query')"), ("batch", self.insert("batch"))]
+        # With checked transactions, a hold rejects procedures.
+        routine = "select add_note" if self.is_checked else "call add_item"
+        return [("exec", self.insert("exec")), ("query", f"{routine}('{self.key}', 'query')"), ("batch", self.insert("batch"))]
 
     def terminate(self, session_id: int) -> None:
         self.server.query(f"kill {session_id}")

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from libraries import RELEASE, Libraries
 from servers import eventually
-from session import EVERY_SERVER, MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, Run, Session, message
+from session import EVERY_SERVER, MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, Run, Session, message, newer
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
@@ -114,8 +114,10 @@ def test_a_rollback_to_a_savepoint_does_not_end_the_check(worker: Session, run: 
     worker.ok("exec", "rollback to savepoint early")
     with successor(run) as is_waiting:
         worker.expect("ok" if is_waiting else "lost", "exec", run.insert("last"))
-        if is_in_hold:
+        if is_in_hold and is_waiting:
             worker.ok("end")
+        elif is_in_hold:
+            worker.end_lost_hold()
         worker.ok("commit" if is_waiting else "rollback")
     assert notes(run) == (["last"] if is_waiting else [])
 
@@ -209,6 +211,8 @@ def test_a_claim_from_elsewhere_is_checked(worker: Session, run: Run) -> None:
 def test_statements_that_cannot_be_checked_are_rejected(worker: Session, run: Run) -> None:
     """The server would accept each of them, unless the driver sends only one statement at a time."""
     cases = PROTOCOL["checked_statements"]["mysql" if isinstance(run, MySqlRun) else "postgres"]
+    if RELEASE:
+        cases = [case | {"outcome": case.get("in_last_release", case["outcome"])} for case in cases]
     outcomes = {"ok": "sent", "error": "rejected"}
     hold(worker, run)
     results = [worker.attempt("exec-hex", encode(case["sql"].replace("NAME", f"t{run.key}"))) for case in cases]
@@ -260,14 +264,14 @@ class TestOnMySql:
         waiting = "select 1 from information_schema.processlist where state = 'User lock'"
         with log.open("w") as file, libraries.worker(MYSQL_LANGUAGES[access], {"REDIS_PORTS": str(redis_ports[0])}, file) as port:
             worker = connect(port=port)
-            hold(worker, run)
+            worker.hold_with_procedures(REPORT, run.key)
             worker.ok("query", f"call add_item('{run.key}', 'harmless')")
             assert "procedure" not in log.read_text()
             worker.ok("exec", call)
             eventually("the warning", lambda: message("procedure_commits") in log.read_text())
             worker.ok("end")
             for is_in_transaction in [False, True]:
-                hold(worker, run)
+                worker.hold_with_procedures(REPORT, run.key)
                 if is_in_transaction:
                     worker.ok("begin")
                 with run.connect() as blocker:
@@ -277,7 +281,7 @@ class TestOnMySql:
                     run.take()
                 outcomes = [worker.answer()[0], *([worker.attempt("commit")[0]] if is_in_transaction else [])]
                 assert "lost" in outcomes
-                worker.ok("end")
+                worker.end_lost_hold()
         assert notes(run) == ["harmless", "after the commit"], "what a former owner's procedure has not committed is rolled back"
         assert log.read_text().count(message("procedure_commits")) == 1
 
@@ -290,12 +294,12 @@ class TestOnMySql:
 
 @pytest.mark.everywhere
 @pytest.mark.parametrize("guard", ["triggers"])
-@pytest.mark.skipif(RELEASE is not None, reason="the last release's libraries still use a guard that lacks take_checked")
+@newer("do not call begin_hold")
 def test_an_outdated_guard_is_reported_and_the_lock_released(worker: Session, run: Run) -> None:
-    with run.without_routines("take_checked", "enter"):
+    with run.without_routines(run.BEGIN_ROUTINE):
         error = worker.expect("error", "hold", "redis", REPORT, run.key)
 
-    assert message("outdated_guard", lock=REPORT) in error
+    assert message("no_guard", lock=REPORT) in error
     assert not run.is_locked()
 
 

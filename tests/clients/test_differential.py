@@ -10,12 +10,11 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from servers import eventually
-from session import EVERY_SERVER, PROTOCOL, REPORT, WORKER_OF, MySqlRun, Run, Session, message
+from session import EVERY_SERVER, PROTOCOL, REPORT, WORKER_OF, MySqlRun, Run, Session
 from test_protocol import encode
 from test_scenarios import Connect
 
@@ -24,7 +23,7 @@ pytestmark = pytest.mark.parametrize("route", ["direct"])
 
 @dataclass(frozen=True)
 class Program:
-    """Its steps are those of `Player.commands`. The hold of the key is `hold`, and `hold-other` has another key."""
+    """Its steps are those of `Player.commands`. The hold of the key is `hold`, `hold-again` re-enters it, and `hold-other` has another key."""
 
     steps: str
     # True if a transaction that has written in the hold outlasts it. The successor then waits for that transaction.
@@ -48,7 +47,7 @@ PROGRAMS = {
     "an outer transaction that reads": Program("begin hold read end write:after commit", works_with_triggers=False),
     "an outer transaction that has written before": Program("begin write:before hold read end read write:after commit", works_with_triggers=False),
     "a nested transaction": Program("begin hold savepoint read undo read end write:after commit", works_with_triggers=False),
-    "a nested hold of the key": Program("begin hold hold read end read end write:after commit", works_with_triggers=False),
+    "a nested hold of the key": Program("begin hold hold-again read end read end write:after commit", works_with_triggers=False),
     "one key held twice": Program("begin hold read end hold read write:work end commit", delays_successor=True, works_with_triggers=False),
     "two keys in turn": Program("begin hold read end hold-other write:other end write:after commit", works_with_triggers=False),
 }
@@ -74,6 +73,7 @@ class Player:
         run = self.run
         return {
             "hold": ("hold", "redis", self.lock, run.key),
+            "hold-again": ("hold", "redis" if RELEASE else "remote-reentrant", self.lock, run.key),
             "hold-other": ("hold", "redis", self.lock, run.key + "2"),
             "read": ("query", f"select concat('', count(*)) from items where run = '{run.key}'"),
             "write": ("exec", run.insert(note)),
@@ -96,7 +96,7 @@ class Player:
         for index, step in enumerate(steps):
             before(index)
             name, _, note = step.partition(":")
-            if is_skipping or (self.lock is None and name in ("hold", "hold-other", "end")):
+            if is_skipping or (self.lock is None and name in ("hold", "hold-again", "hold-other", "end")):
                 is_skipping = is_skipping and name != "commit"
                 continue
             outcome, value = self.worker.attempt(*self.commands(note).get(name, (name,)))
@@ -276,19 +276,6 @@ def test_a_former_owner_cannot_commit_a_transaction_that_has_only_read(worker: S
         worker.expect("lost" if is_lost else "ok", "commit")
     worker.lost("query", "select 'read'")
 
-    worker.ok("end")
+    worker.end_lost_hold()
     worker.ok("exec", run.insert("web"))
     assert run.rows() == [("web", "")], "the refusal has ended the transaction"
-
-
-@pytest.mark.everywhere
-def test_a_lost_hold_logs_that_at_its_end(connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path) -> None:
-    log = tmp_path / "log"
-    with log.open("w") as file, libraries.worker(WORKER_OF[access], {"REDIS_PORTS": str(redis_ports[0])}, file) as port:
-        worker = connect(port=port)
-        for is_lost in [False, True, False, True]:
-            worker.ok("hold", "redis", REPORT, run.key)
-            if is_lost:
-                run.take()
-            worker.ok("end")
-    assert log.read_text().count(message("lost_hold", lock=REPORT)) == 2

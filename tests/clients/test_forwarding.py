@@ -6,7 +6,7 @@ import textwrap
 import pytest
 from libraries import Libraries
 from servers import ROOT, Postgres
-from session import EVERY_GUARD, EVERY_SERVER, LANGUAGES, MAIN, PROTOCOL, REPORT, Run, Session, message
+from session import EVERY_GUARD, EVERY_SERVER, LANGUAGES, MAIN, PROTOCOL, REPORT, Run, Session, message, newer
 from test_protocol import encode
 from test_python import run_program
 from test_scenarios import Connect, hold
@@ -71,13 +71,20 @@ def test_every_truncated_claim_is_rejected(worker: Session, run: Run) -> None:
 
 @direct
 @checked
-def test_a_former_owners_truncated_claim_writes_without_the_call(worker: Session, run: Run) -> None:
-    """The defect twin."""
-    truncated = run.take()[:-1]
-    run.take()
-    worker.ok("claim", encode(truncated))
-    worker.ok("exec", run.insert("stale"))
-    assert run.rows() == [("stale", truncated)]
+@newer("check only a claim that is whole")
+@pytest.mark.core
+@pytest.mark.core_without_variations
+def test_a_truncated_claim_is_refused_without_the_call_too(worker: Session, run: Run) -> None:
+    claim = run.take()
+    for truncated in [claim[:-1], claim.removesuffix("-checked"), claim[: claim.index("@") + 2]]:
+        worker.ok("claim", encode(truncated))
+        worker.lost("exec", run.insert("truncated"))
+        worker.lost_in_transaction("exec", run.insert("truncated"))
+        worker.ok("end")
+
+    worker.ok("claim", encode(claim))
+    worker.ok("exec", run.insert("whole"))
+    assert run.rows() == [("whole", claim)]
 
 
 @direct

@@ -36,7 +36,7 @@ def test_a_running_hold_stays_lost(worker: Session, run: Run) -> None:
     worker.lost("extend")
     worker.ok("lose-end")
     for key in [run.key, run.key + "2"]:
-        worker.ok("hold", "redis", REPORT, key)
+        worker.reenter(REPORT, key)
         worker.lost("fail", run.insert("nested"))
     worker.ok("spawn", run.insert("task"))
     worker.lost("join")

@@ -120,7 +120,7 @@ def test_only_the_owner_records_anything(worker: Session, run: Run) -> None:
     hold(worker, run, PAYMENTS)
     current = run.take(PAYMENTS)
     worker.lost(*perform(run))
-    worker.ok("end")
+    worker.end_lost_hold()
     assert recorded(run) == []
 
     worker.ok("claim", encode(current))

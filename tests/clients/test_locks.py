@@ -37,8 +37,7 @@ def test_a_take_that_loses_a_race(connect: Connect, run: Run, postgres: Postgres
     with postgres.connect("scenarios") as rival, rival.transaction():
         (rivals,) = rival.execute(run.take_statement()).fetchone()
         worker.send("hold", lock, REPORT, run.key)
-        waiting = "select from pg_stat_activity where wait_event = 'advisory' and query like '%fencedlock.take_%'"
-        eventually("the take to wait", lambda: run.database.execute(waiting).rowcount)
+        eventually("the take to wait", run.lock_waits_of_takes)
         if overtaken:
             for server in run.redis:
                 kind = server.type(run.key)

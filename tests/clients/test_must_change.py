@@ -8,27 +8,27 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from servers import Postgres, eventually
-from session import EVERY_SERVER, OBSERVED, REPORT, TESTED, WORKER_OF, MySqlRun, Run, Session, message
+from session import EVERY_SERVER, OBSERVED, REPORT, TESTED, WORKER_OF, MySqlRun, Run, Session, knows_owner, message
 from test_scenarios import Connect
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
 
 UNGUARDED = "test/unguarded"
-# These libraries cannot tell whose transaction is open.
-WITHOUT_OWN_TRANSACTION = ("go", "node")
 
 
 @dataclass(frozen=True)
 class Case:
     steps: str
-    # A part of its message.
+    # A part of its message, in lower case.
     problem: str
     # The nearest programs that are right.
     neighbours: tuple[str, ...]
     needs_mysql: bool = False
     needs_own_transaction: bool = False
+    # True if the last release's libraries accept it.
+    is_newer: bool = False
 
 
 A_THEN_B = "begin hold:a write end hold:b write end commit"
@@ -41,6 +41,7 @@ CASES = [
     ),
     Case("hold:a truncate write end", "outside the hold", ("truncate hold:a write end",), needs_mysql=True),
     Case("hold:a begin lock write write unlock commit end", "outside the hold", ("begin lock write unlock commit hold:a write end",), needs_mysql=True),
+    Case("hold:a call write end", "procedure", ("call hold:a write end", "hold-procedures:a call write end"), needs_mysql=True, is_newer=True),
     Case(
         "begin hold:a write end hold:a write end commit",
         "earlier hold of the same key",
@@ -80,10 +81,9 @@ def start(connect: Connect, access: str, libraries: Libraries, redis_ports: list
 
 
 def cases_for(run: Run, access: str) -> list[Case]:
-    knows_own = not WORKER_OF[access].startswith(WITHOUT_OWN_TRANSACTION)
     # Django sets READ COMMITTED itself.
-    cases = [case for case in CASES if not (is_for_snapshot(case) and access.startswith("django"))]
-    return [case for case in cases if (isinstance(run, MySqlRun) or not case.needs_mysql) and (knows_own or not case.needs_own_transaction)]
+    cases = [case for case in CASES if not (is_for_snapshot(case) and access.startswith("django")) and not (case.is_newer and RELEASE)]
+    return [case for case in cases if (isinstance(run, MySqlRun) or not case.needs_mysql) and (knows_owner(access) or not case.needs_own_transaction)]
 
 
 def play(open_session: Callable[[], Session], run: Run, lock: str, steps: str, is_read_committed: bool) -> str:
@@ -92,6 +92,8 @@ def play(open_session: Callable[[], Session], run: Run, lock: str, steps: str, i
     commands = {
         "hold:a": ("hold", "redis", lock, f"{run.key}a"),
         "hold:b": ("hold", "redis", lock, f"{run.key}b"),
+        "hold-procedures:a": ("hold-procedures", "redis", lock, f"{run.key}a"),
+        "call": ("query", "call add_item('another run', 'procedure')"),
         "read": ("query", "select concat('', count(*)) from items"),
         "write": ("exec", run.insert("row")),
         "truncate": ("exec", "truncate table counters"),
@@ -121,7 +123,7 @@ def test_it_is_logged_with_the_callers_line_and_not_rejected(
     start: Callable[..., Callable[[], Session]], run: Run, access: str, tmp_path: Path, fencing: str, lock: str
 ) -> None:
     open_session, cases = start(FENCEDLOCK_FENCING=fencing), cases_for(run, access)
-    if lock == TESTED and WORKER_OF[access].startswith(WITHOUT_OWN_TRANSACTION):
+    if lock == TESTED and not knows_owner(access):
         # Their take would wait for the test's transaction.
         cases = [case for case in cases if case.needs_mysql]
 
@@ -136,7 +138,7 @@ def test_it_is_logged_with_the_callers_line_and_not_rejected(
 
     for case in cases:
         assert play(open_session, run, lock, case.steps, not is_for_snapshot(case)) == "", case.steps
-        assert any(case.problem in line for line in warnings()), (case.steps, warnings())
+        assert any(case.problem in line.lower() for line in warnings()), (case.steps, warnings())
     for line in warnings():
         assert re.search(r"\(at \S*[Ww]orker\S*:\d+\)", line), line
 
@@ -163,7 +165,7 @@ def test_a_strict_test_gets_an_error(start: Callable[..., Callable[[], Session]]
     for case in cases_for(run, access):
         error = play(open_session, run, UNGUARDED, case.steps, not is_for_snapshot(case))
         assert message("must_change") in error, case.steps
-        assert case.problem in error
+        assert case.problem in error.lower()
         assert "lost" not in error
 
 

@@ -10,7 +10,7 @@ import pytest
 import test_scenarios as shared
 from libraries import RELEASE, Libraries
 from servers import MySql, eventually
-from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session
+from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session, message
 from test_scenarios import Connect, hold
 
 each_language = pytest.mark.parametrize("access", MYSQL_MAIN)
@@ -103,7 +103,7 @@ def test_a_refusal_aborts_its_transaction(connect: Connect, run: MySqlRun) -> No
     worker.lost("exec", unguarded_insert(run))
     worker.lost("commit")
     assert (run.rows(), unguarded_rows(run)) == ([], 0)
-    worker.ok("end")
+    worker.end_lost_hold()
     worker.ok("exec", run.insert("web"))
     assert (run.rows(), unguarded_rows(run)) == ([("web", "")], 0)
 
@@ -332,7 +332,7 @@ def test_an_old_snapshot_of_a_former_owner_is_lost_ownership(is_isolated: bool, 
     hold(worker, run)
     run.take()
     worker.lost("exec", run.insert("stale"))
-    worker.ok("end")
+    worker.end_lost_hold()
     worker.lost("commit")
     assert run.rows() == []
 
@@ -403,12 +403,12 @@ def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: 
 @pytest.mark.triggers
 def test_what_cannot_be_fenced_is_reported_before_the_lock_is_acquired(connect: Connect, run: MySqlRun, mysql: MySql) -> None:
     worker = connect()
-    assert "apply its WriteBoundary" in connect(database="stranger").expect("error", "hold", "redis", REPORT, run.key)
+    assert message("no_guard", lock=REPORT) in connect(database="stranger").expect("error", "hold", "redis", REPORT, run.key)
     assert "issues no epochs" in worker.expect("error", "hold", "redis", "test/misspelled", run.key)
     assert "ordered tokens" in worker.expect("error", "hold", "ordered", ORDERED, run.key)
     mysql.query("drop procedure fencedlock.ticket")
     try:
-        assert "apply its WriteBoundary" in worker.expect("error", "hold", "redis", REPORT, run.key)
+        assert message("no_guard", lock=REPORT) in worker.expect("error", "hold", "redis", REPORT, run.key)
     finally:
         mysql.create_procedures()
     assert not run.is_locked()
@@ -421,7 +421,7 @@ def test_the_claim_of_fencedlock_run_reaches_every_thread(connect: Connect, run:
     claims = run.take() + "\ntest/lease=7@it's \\ \"%s\" ? {é😀}"
     with libraries.worker(MYSQL_LANGUAGES[access], {"FENCEDLOCK_CLAIM": claims, "REDIS_PORTS": str(redis_ports[0]), "LC_ALL": "C.UTF-8"}) as port:
         worker = connect(port=port)
-        worker.ok("other", f"call add_item('{run.key}', 'any thread')")
+        worker.ok("other", f"select add_note('{run.key}', 'any thread')")
         run.take()
         worker.lost("exec", run.insert("stale"))
     assert run.rows() == [("any thread", claims)]
@@ -441,7 +441,7 @@ def test_the_commit_hooks_of_a_refused_transaction_never_run(worker: Session, ru
     worker.ok("on-commit", run.insert("refused"))
     worker.lost("exec", run.insert("stale"))
     worker.lost("commit")
-    worker.ok("end")
+    worker.end_lost_hold()
     worker.ok("begin")
     worker.ok("on-commit", run.insert("next"))
     worker.ok("commit")
@@ -459,7 +459,7 @@ def test_a_connection_that_is_closed_through_its_unread_rows_loses_the_claim(con
 
 @pytest.mark.parametrize("access", ["sql-mysql"])
 def test_parameters_and_several_result_sets(worker: Session, run: MySqlRun) -> None:
-    claim = hold(worker, run)
+    claim = worker.hold_with_procedures(REPORT, run.key)
     commands = [("bind", "insert into items (run, note) values (?, 'bound')", run.key), ("result-sets", f"call add_item_between_results('{run.key}')")]
     assert [worker.ok(*command) for command in commands] == ["", "2"]
     run.take()

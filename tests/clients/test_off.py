@@ -92,7 +92,7 @@ def test_the_lock_is_kept_without_a_guard(open_off: Open, run: Run, access: str,
     first, second = open_off("plain"), open_off("plain")
     assert first.ok("hold", "redis", REPORT, run.key) == ""
     second.expect("busy", "hold", "redis", REPORT, run.key)
-    first.ok("hold", "redis", REPORT, run.key)
+    first.reenter(REPORT, run.key)
     first.ok("exec", run.insert("re-entered"))
     first.ok("end")
     first.ok("extend")

@@ -2,7 +2,7 @@
 
 import pytest
 from libraries import RELEASE, Libraries, languages
-from session import EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, PROTOCOL, REPORT, Run, Session, message
+from session import EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, PROTOCOL, REPORT, Run, Session, message, newer
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.everywhere, pytest.mark.parametrize("route", ["direct"])]
@@ -23,6 +23,13 @@ def test_claims_arrive_unchanged(worker: Session, run: Run) -> None:
         worker.ok("exec", run.insert("case"))
         worker.ok("end")
     assert [claim for _, claim in run.rows()] == PROTOCOL["claims"]
+
+
+@newer("send any text as a claim")
+@pytest.mark.parametrize("access", MAIN)
+def test_text_that_is_no_claim_is_rejected(worker: Session) -> None:
+    cases = PROTOCOL["invalid_claims"]
+    assert {text: worker.attempt("claim", encode(text))[0] for text in cases} == dict.fromkeys(cases, "invalid-claim")
 
 
 @pytest.mark.parametrize("access", LANGUAGES)

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 import pytest
-from libraries import Libraries, languages
-from session import EVERY_GUARD, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session
+from libraries import RELEASE, Libraries, languages
+from session import EVERY_GUARD, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session, knows_owner, message
 
 Connect = Callable[..., Session]
 direct = pytest.mark.parametrize("route", ["direct"])
@@ -29,7 +29,7 @@ def test_a_stalled_worker_is_refused_after_a_takeover(connect: Connect, run: Run
     for command in run.writes(access):
         assert run.REFUSAL in first.lost(*command)
     first.lost_in_transaction("exec", run.insert("in a transaction"))
-    first.ok("end")
+    first.end_lost_hold()
     assert run.is_locked(), "the former owner must not release its successor's lock"
     second.ok("exec", run.insert("after"))
     assert run.rows() == [("before", former), ("after", current)]
@@ -85,7 +85,7 @@ def test_the_next_user_of_a_connection_gets_no_claim(connect: Connect, run: Run,
     run.take()
     worker.lost("exec", run.insert("refused"))
     assert_clean()
-    worker.ok("end")
+    worker.end_lost_hold()
     worker.ok("exec", run.insert("web"))
     assert run.rows()[-1] == ("web", "")
 
@@ -95,7 +95,7 @@ def test_lost_ownership_is_never_retried_under_a_new_claim(worker: Session, run:
     run.expire()
     successor = run.take()
     worker.lost("exec", run.insert("first attempt"))
-    assert hold(worker, run) == former, "re-entry keeps the claim, although the lock is free"
+    assert worker.reenter(REPORT, run.key) == former, "re-entry keeps the claim, although the lock has granted it"
     worker.lost("fail", run.insert("second attempt"))
     worker.lost("fail", run.insert("third attempt"))
     assert (run.rows(), run.is_current(successor), run.is_locked()) == ([], True, False)
@@ -106,7 +106,7 @@ def test_lost_ownership_is_never_retried_under_a_new_claim(worker: Session, run:
 
 def test_reentry_ends_with_the_outermost_hold(worker: Session, run: Run) -> None:
     claim = hold(worker, run)
-    assert hold(worker, run) == claim
+    assert worker.reenter(REPORT, run.key) == claim
     worker.ok("exec", run.insert("inner"))
     worker.ok("end")
     assert run.is_locked()
@@ -270,8 +270,9 @@ def test_a_failed_release_fails_the_open_transaction(worker: Session, run: Run) 
     worker.ok("exec", run.insert("committed"))
     worker.ok("commit")
     run.expire()
-    worker.ok("end")
-    assert run.rows()[-1] == ("committed", claim), "committed work does not fail"
+    # The last release's libraries only log the lock's error here.
+    worker.expect("ok" if RELEASE else "error", "end")
+    assert run.rows() == [("committed", claim)], "committed work stands"
 
 
 @direct
@@ -350,13 +351,18 @@ def test_a_task_that_holds_the_key_later_acquires_the_lock_itself(worker: Sessio
     assert claim != former and run.is_current(claim)
 
 
-def test_a_task_cannot_renew_the_claim_of_a_running_hold(worker: Session, run: Run) -> None:
-    hold(worker, run)
+def test_a_task_cannot_renew_the_claim_of_a_running_hold(worker: Session, run: Run, access: str) -> None:
+    """A library that knows no owners takes the task's hold for that of a new owner."""
+    former = hold(worker, run)
     run.expire()
-    run.take()
-    worker.ok("spawn-hold", "redis", REPORT, run.key, run.insert("stale"))
-    worker.lost("join")
-    assert run.rows() == []
+    successor = run.take()
+    worker.ok("spawn-hold", "redis", REPORT, run.key, run.insert("task"))
+    is_new_owner = not (knows_owner(access) or RELEASE)
+    worker.expect("ok" if is_new_owner else "lost", "join")
+    worker.lost("exec", run.insert("stale"))
+
+    assert [(note, former in claim) for note, claim in run.rows()] == [("task", False)] * is_new_owner
+    assert run.is_current(successor) != is_new_owner
 
 
 @direct
@@ -411,7 +417,8 @@ def test_a_procedure_that_commits_fails_in_a_hold(worker: Session, run: Run) -> 
     procedure = f"batches_{run.key}"
     run.database.execute(f"create procedure {procedure}() language plpgsql as $$ begin {run.insert('batch')}; commit; end $$")
     hold(worker, run)
-    assert "invalid transaction termination" in worker.expect("error", "exec", f"call {procedure}()")
+    for statement in [f"call {procedure}()", f"do $$ begin {run.insert('block')}; commit; end $$"]:
+        assert "invalid transaction termination" in worker.expect("error", "exec", statement)
     assert run.rows() == []
 
 
@@ -461,7 +468,6 @@ def test_an_ordered_token_fences_its_predecessor(connect: Connect, run: Run) -> 
     first.ok("exec", run.insert("before"))
     run.expire()
     current = second.ok("hold", "ordered", ORDERED, run.key)
-    assert first.ok("hold", "ordered", ORDERED, run.key) == former
     first.lost("exec", run.insert("stale"))
     second.ok("exec", run.insert("after"))
     assert run.rows() == [("before", former), ("after", current)]
@@ -470,8 +476,9 @@ def test_an_ordered_token_fences_its_predecessor(connect: Connect, run: Run) -> 
 @direct
 @pytest.mark.triggers
 def test_a_missing_guard_is_reported_before_the_lock_is_acquired(connect: Connect, run: Run) -> None:
-    assert "apply its WriteBoundary" in connect(database="postgres").expect("error", "hold", "redis", REPORT, run.key)
-    assert "issues no epochs" in connect().expect("error", "hold", "redis", "test/misspelled", run.key)
+    assert message("no_guard", lock=REPORT) in connect(database="postgres").expect("error", "hold", "redis", REPORT, run.key)
+    unknown = "issues no epochs" if RELEASE else message("no_guard", lock="test/misspelled")
+    assert unknown in connect().expect("error", "hold", "redis", "test/misspelled", run.key)
     assert not run.is_locked()
 
 

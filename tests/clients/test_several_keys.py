@@ -4,8 +4,7 @@ import copy
 
 import pytest
 from servers import eventually
-from session import MAIN, MYSQL_MAIN, REPORT, Run, Session
-from test_scenarios import hold
+from session import MAIN, MYSQL_MAIN, REPORT, Run, Session, knows_owner
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
 
@@ -51,12 +50,23 @@ def test_a_joined_key_fences_nothing(worker: Session, run: Run) -> None:
 
 
 @pytest.mark.parametrize("access", MAIN)
+def test_a_reentry_keeps_the_claim_of_each_key(worker: Session, run: Run) -> None:
+    second = second_of(run)
+    claims = hold_all(worker, run, second)
+    for each in [run, second]:
+        assert worker.reenter(REPORT, each.key) in claims
+        worker.ok("end")
+    worker.ok("exec", run.insert("outer"))
+    assert run.rows() == [("outer", "\n".join(claims))]
+
+
+@pytest.mark.parametrize("access", [access for access in MAIN if knows_owner(access)])
 def test_a_key_that_is_held_keeps_its_claim(worker: Session, run: Run) -> None:
     second = second_of(run)
     outer = worker.ok("hold", "row", REPORT, run.key)
     both = hold_all(worker, run, second)
-    assert both[0] == outer and hold(worker, second) == both[1] and sorted(hold_all(worker, run, second)) == sorted(both)
-    for _ in range(3):
+    assert both == [outer, worker.reenter(REPORT, second.key)]
+    for _ in range(2):
         worker.ok("end")
     second.take()
     worker.ok("exec", run.insert("outer"))

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
-from session import EVERY_SERVER, REPORT, MySqlRun, Run, Session
+from session import EVERY_SERVER, REPORT, MySqlRun, Run, Session, newer
 
 # A ticket from before a restart, and a lower one from after it. Rounding would change both.
 FOREIGN, CURRENT = 2**53 - 1, 2**52 + 1
@@ -17,25 +17,27 @@ def access(request: pytest.FixtureRequest) -> str:
 
 @contextmanager
 def restart_before_the_take(run: Run, claim: str) -> Iterator[None]:
-    """Replaces the guard's routines. The first take is refused as after a restart. With the next ticket, it returns the claim."""
-    ticket = f"case when exists (select 1 from {{schema}}.counters where run = '{run.key}') then {CURRENT} else {FOREIGN} end"
-    with run.without_routines("ticket", "take_checked"):
+    """Replaces the guard's routines. The first take is refused as after a restart. With the ticket of that refusal, it returns the claim."""
+    refused, taken = f"'refused {CURRENT}'", f"'taken enforced optional {claim}'"
+    with run.without_routines(run.TICKET_ROUTINE, run.BEGIN_ROUTINE):
+        # The primary key fails a second call for a ticket.
         if isinstance(run, MySqlRun):
             run.server.query(f"""create procedure fencedlock.ticket(of_lock blob) begin
-                select {ticket.format(schema="shop")}; insert ignore into shop.counters values ('{run.key}', 0); commit; end""")
-            run.server.query(f"""create procedure fencedlock.take_checked(of_lock blob, ticket bigint, of_key text)
-                case ticket when {CURRENT} then select '{claim}'; when {FOREIGN} then signal sqlstate 'FL004' set mysql_errno = 30004; end case""")
+                insert into shop.counters values ('{run.key}', 0); commit; select {FOREIGN}; end""")
+            run.server.query(f"""create procedure fencedlock.begin_hold(of_lock blob, of_key text, ticket bigint, is_waiting_lock boolean, pairs text)
+                case ticket when {CURRENT} then select {taken}; when {FOREIGN} then select {refused}; end case""")
         else:
             with run.connect("postgres") as admin:
                 admin.execute(f"""
-                    create function fencedlock.ticket(of_lock text) returns bigint language plpgsql as $$
-                    declare ticket bigint := {ticket.format(schema="public")};
-                    begin insert into public.counters values ('{run.key}', 0) on conflict do nothing; return ticket; end $$;
-                    create function fencedlock.take_checked(of_lock text, ticket bigint, of_key text) returns text language plpgsql as $$
-                    begin case ticket when {CURRENT} then return '{claim}'; when {FOREIGN} then raise sqlstate 'FL004'; end case; end $$""")
+                    create function fencedlock."{run.TICKET_ROUTINE}"() returns bigint language plpgsql as $$
+                    begin insert into public.counters values ('{run.key}', 0); return {FOREIGN}; end $$;
+                    create function fencedlock."{run.BEGIN_ROUTINE}"(key text, ticket bigint, is_waiting_lock boolean, may_block boolean, pairs text)
+                    returns text language plpgsql as $$
+                    begin case ticket when {CURRENT} then return {taken}; when {FOREIGN} then return {refused}; end case; end $$""")
         yield
 
 
+@newer("do not call begin_hold")
 @pytest.mark.core
 @pytest.mark.parametrize("route", ["direct"])
 def test_a_hold_takes_again_with_a_lower_ticket_after_a_restart(worker: Session, run: Run) -> None:
