@@ -40,5 +40,5 @@ pub(crate) use connection::session::{Session, sql_error};
 pub(crate) use database::Database;
 pub use database::Databases;
 pub use factory::PostgresStore;
-pub use guard::names::BoundaryRef;
+pub use guard::{migration::migration_script, names::BoundaryRef};
 pub use managed::backend::{Postgres, remove, script, trigger, with_schedulers};

@@ -241,7 +241,9 @@ async fn install_for_tests(request: &TestGuardRequest<'_>) -> Result<(), StoreEr
         Epochs::Database,
     );
 
-    session.run(&script::installation(&template, None)).await
+    session
+        .run(&script::installation_for_tests(&template))
+        .await
 }
 
 async fn warn_of_other_guards(session: &Session) -> Result<Option<String>, StoreError> {

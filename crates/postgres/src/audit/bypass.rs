@@ -15,7 +15,7 @@ use crate::{
     connection::session::is_transient,
     guard::{
         GuardTemplate, GuardedTable, InstalledGuard, check_protocol,
-        names::{CHECK_KEY, CONDITION, ENTER, SCHEMA, SWEEP, TAKE, TAKE_KEY},
+        names::{BEGIN_HOLD, CHECK_KEY, CONDITION, ENTER, SCHEMA, SWEEP, TAKE, TAKE_KEY},
     },
 };
 
@@ -132,7 +132,9 @@ pub(crate) async fn read(
     }
 
     let writers = &spec.writer_roles;
-    let takes = [TAKE, TAKE_KEY].map(|object| names.plain(object)).to_vec();
+    let takes = [TAKE, TAKE_KEY, BEGIN_HOLD]
+        .map(|object| names.plain(object))
+        .to_vec();
 
     let sql = privilege_query(
         include_str!("../queries/bypass/privileged_roles.sql"),
@@ -181,6 +183,7 @@ fn fence_relations(template: &GuardTemplate) -> Vec<String> {
         "floor",
         "keys",
         "extended",
+        "ended",
         "claim_seen",
         "last_claim",
         "opened",

@@ -8,7 +8,7 @@ use fencedlock_core::api::GuardMode;
 use super::{
     check_protocol::AWAIT_ENFORCE,
     layout::Checks,
-    names::{CHECK_KEY, CONDITION, ENTER, SWEEP, TAKE, TAKE_KEY},
+    names::{BEGIN_HOLD, CHECK_KEY, CONDITION, END_HOLD, ENTER, SWEEP, TAKE, TAKE_KEY},
     template::{GuardTemplate, IGNORE_ERRORS},
 };
 
@@ -41,7 +41,7 @@ const CLAIM_IS_CURRENT: &str = "(select count(*) = 1 and bool_and(hashtextextend
 
 impl GuardTemplate {
     /// The template of a function's body, for this guard's mode and kind of fence.
-    fn body_template(&self, function: &str) -> &'static str {
+    pub(super) fn body_template(&self, function: &str) -> &'static str {
         match (function, self.mode, self.has_keys()) {
             ("guard", GuardMode::Enforce, false) => include_str!("../sql/guard_enforce.plpgsql"),
             ("guard", GuardMode::Observe, false) => include_str!("../sql/guard_observe.plpgsql"),
@@ -72,6 +72,8 @@ impl GuardTemplate {
             ("ticket", ..) => include_str!("../sql/keys/ticket.plpgsql"),
             (TAKE_KEY, ..) => include_str!("../sql/keys/take_key.plpgsql"),
             ("extend_key", ..) => include_str!("../sql/keys/extend_key.plpgsql"),
+            (BEGIN_HOLD, ..) => include_str!("../sql/keys/begin_hold.plpgsql"),
+            (END_HOLD, ..) => include_str!("../sql/keys/end_hold.plpgsql"),
             (_, _, true) => include_str!("../sql/keys/activate.plpgsql"),
             (_, _, false) => include_str!("../sql/activate.plpgsql"),
         }
@@ -102,11 +104,43 @@ impl GuardTemplate {
             "blocker.pid"
         };
 
-        self.fill(
+        let body = self.fill(
             &text,
             &[
                 ("@claim_is_current@", self.fill(is_current, &[])),
                 ("@blocker@", blocker.to_owned()),
+            ],
+        );
+        self.repeating_after_hand_over(function, body)
+    }
+
+    /// Wraps the body of a function that holds call, if a migration installs it.
+    fn repeating_after_hand_over(&self, function: &str, body: String) -> String {
+        let call = match function {
+            _ if !self.is_migration => return body,
+            "ticket" => "return @schema@.@ticket@()",
+            TAKE_KEY => "return @schema@.@take_key@(given_ticket, of_key)",
+            "extend_key" => "perform @schema@.@extend_key@(of_claim)",
+            BEGIN_HOLD => {
+                "return @schema@.@begin_hold@(of_key, given_ticket, is_waiting_lock, may_block, pairs)"
+            }
+            END_HOLD => "return @schema@.@end_hold@(claims, has_succeeded)",
+            ENTER => "perform @schema@.@enter@(line, false)",
+            _ => return body,
+        };
+
+        // Both takes change their parameter.
+        let declarations = if [TAKE_KEY, BEGIN_HOLD].contains(&function) {
+            "declare given_ticket bigint := ticket;"
+        } else {
+            ""
+        };
+        self.fill(
+            include_str!("../sql/fragments/repeat_after_hand_over.plpgsql"),
+            &[
+                ("@declarations@", declarations.to_owned()),
+                ("@body@", body.trim().to_owned()),
+                ("@call_again@", self.fill(call, &[])),
             ],
         )
     }
@@ -114,6 +148,7 @@ impl GuardTemplate {
     /// The template text that replaces a line of a function's template, if the line names a fragment.
     fn fragment(&self, line: &str) -> Option<&'static str> {
         let has_checked_claims = self.layout.checks != Checks::Triggers;
+        let records_use = self.layout.lists_no_tables() && !self.is_migration;
 
         let (is_needed, text) = match line {
             "@admit_other_writers@" => (self.layout.is_shared, ADMIT_OTHER_WRITERS),
@@ -157,11 +192,15 @@ impl GuardTemplate {
                 include_str!("../sql/fragments/refuse_earlier_incarnation.plpgsql"),
             ),
             "@terminate@" => (true, include_str!("../sql/fragments/terminate.plpgsql")),
+            "@sweep_expired@" => (
+                self.is_migration,
+                include_str!("../sql/fragments/sweep_expired.plpgsql"),
+            ),
             "@await_enforce@" => (true, AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
-            "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
-            "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
-            "@and_is_entry_recorded@" => (self.layout.lists_no_tables(), AND_IS_ENTRY_RECORDED),
+            "@record_take@" => (records_use, RECORD_TAKE),
+            "@record_entry@" => (records_use, RECORD_ENTRY),
+            "@and_is_entry_recorded@" => (records_use, AND_IS_ENTRY_RECORDED),
             // A SELECT from the sequence takes a weaker lock than the guard does.
             "@and_is_lock_of_guard@" => (true, "       and l.mode = 'RowExclusiveLock'\n"),
             _ => return None,

@@ -501,7 +501,8 @@ pub(crate) async fn conflicting_guard(
         {
             return Ok(Some(format!(
                 "another write boundary already issues the epochs of lock {:?} in this database: list all \
-                 tables in one boundary. If the other one was deleted, run `fencedlock guard remove` for it",
+                 tables in one boundary. If a migration installed the guard, name the boundary after its lock, as \
+                 LOCK-db. If the other one was deleted, run `fencedlock guard remove` for it",
                 template.names.lock
             )));
         }

@@ -147,6 +147,8 @@ pub(crate) struct InstalledGuard {
     pub(super) bodies: Option<Vec<String>>,
     /// The hash of these bodies.
     pub hash: Option<String>,
+    /// The bodies of the functions that begin and end a hold, as far as they exist with intact attributes.
+    pub(crate) hold_bodies: Vec<String>,
     pub tables: Vec<GuardedTable>,
     pub missing: Vec<MissingTable>,
     /// The shared tables that still have the guard, although they are no longer declared.
@@ -338,6 +340,13 @@ impl InstalledGuard {
             );
         }
 
+        let lacks_hold_functions = is_up_to_date && !self.has_hold_functions(template);
+        if lacks_hold_functions {
+            differences
+                .altered
+                .push("a function that begins or ends a hold is missing or was altered".to_owned());
+        }
+
         let has_shared_functions = match template.epochs {
             Epochs::Operator => true,
             Epochs::Tokens => record.takes.has_shared_functions,
@@ -347,6 +356,7 @@ impl InstalledGuard {
             || self.failure().is_some()
             || !has_shared_functions
             || lacks_checks
+            || lacks_hold_functions
             || record.lock != template.names.lock
             || template.mode == GuardMode::Enforce && !self.has_canary
             || self.lacks_trigger()
@@ -360,6 +370,14 @@ impl InstalledGuard {
             &mut differences,
         );
         differences
+    }
+
+    fn has_hold_functions(&self, template: &GuardTemplate) -> bool {
+        let expected: Vec<_> = template
+            .hold_functions()
+            .map(|function| template.body(function))
+            .collect();
+        !template.has_keys() || self.hold_bodies == expected
     }
 
     /// Adds the tables whose triggers are missing or altered to `differences`.
@@ -654,6 +672,7 @@ mod tests {
             record: Some(record),
             bodies: Some(FUNCTIONS.map(|f| template.body(f)).to_vec()),
             hash: Some(template.expected_hash()),
+            hold_bodies: Vec::new(),
             tables,
             missing: Vec::new(),
             undeclared: Vec::new(),
@@ -763,6 +782,7 @@ mod tests {
             record: None,
             bodies: None,
             hash: None,
+            hold_bodies: Vec::new(),
             tables: vec![table(1, true, None)],
             missing: Vec::new(),
             undeclared: Vec::new(),

@@ -188,7 +188,14 @@ impl Layout {
                 },
             ),
             ("@writers@", text_array(self.writers.iter().map(Some))),
-            ("@demands_claim@", self.demands_claim().to_string()),
+            (
+                "@claim_need@",
+                escape_literal(if self.demands_claim() {
+                    "required"
+                } else {
+                    "optional"
+                }),
+            ),
             ("@lists_no_tables@", self.lists_no_tables().to_string()),
             (
                 "@checks_transactions@",
@@ -243,7 +250,7 @@ pub(crate) fn nullable_text(text: Option<&str>) -> String {
 }
 
 /// An expression of type `text[]`.
-fn text_array<'a>(items: impl Iterator<Item = Option<&'a String>>) -> String {
+pub(super) fn text_array<'a>(items: impl Iterator<Item = Option<&'a String>>) -> String {
     let items: Vec<_> = items
         .map(|item| nullable_text(item.map(String::as_str)))
         .collect();

@@ -44,9 +44,16 @@ pub(crate) const CHECK_KEY: &str = "check_key";
 pub(crate) const CONDITION: &str = "condition";
 /// The function with which a worker takes a key's fence.
 pub(crate) const TAKE_KEY: &str = "take_key";
+/// The function with which a worker library takes a key, and which answers a refusal instead of raising it.
+pub(crate) const BEGIN_HOLD: &str = "begin_hold";
+/// The function with which a worker library ends a hold.
+pub(crate) const END_HOLD: &str = "end_hold";
+/// These two are compared with their templates, and are no part of a guard's hash, which every version must compute alike.
+pub(crate) const HOLD_FUNCTIONS: [&str; 2] = [BEGIN_HOLD, END_HOLD];
 /// The functions that the workers of a lock with `epochs: Database` call. They are named after the lock, so
 /// that a call finds them without searching the catalogue.
-pub(crate) const KEY_FUNCTIONS: [&str; 3] = ["ticket", TAKE_KEY, "extend_key"];
+pub(crate) const KEY_FUNCTIONS: [&str; 5] =
+    ["ticket", TAKE_KEY, "extend_key", BEGIN_HOLD, END_HOLD];
 /// The function that checks a transaction. It is named after the lock too.
 pub(crate) const ENTER: &str = "enter";
 pub(crate) const RELATIONS: [&str; 9] = [
@@ -61,17 +68,20 @@ pub(crate) const RELATIONS: [&str; 9] = [
     "refused_takes",
 ];
 /// The relations that only some guards have, or only those of later versions.
-pub(crate) const OPTIONAL_RELATIONS: [&str; 9] = [
+pub(crate) const OPTIONAL_RELATIONS: [&str; 10] = [
     "claim_seen",
     "last_claim",
     "keys",
     "extended",
+    ENDED,
     OPENED,
     HOME,
     TERMINATED,
     INCARNATION,
     SKIPPED_TO,
 ];
+/// The table with the last hold of each key that has ended.
+pub(crate) const ENDED: &str = "ended";
 /// The sequence with the number of the last incarnation in which the fence was moved.
 pub(crate) const INCARNATION: &str = "incarnation";
 /// The sequence with the epoch to which the first take of a key in that incarnation has skipped.
@@ -115,6 +125,11 @@ impl ObjectNames {
             lock: format!("fencedlock.dev/canary/{}", self.base),
             base: format!("{}_canary", self.base),
         }
+    }
+
+    /// The start of the names of the boundary's own objects.
+    pub(super) fn base(&self) -> &str {
+        &self.base
     }
 
     /// The plain name of an object.

@@ -13,8 +13,8 @@ use super::{
     incarnation,
     installed::{FenceRecord, InstalledGuard, KeyState, OPEN, OpenState, RefusedWriter, TakeState},
     names::{
-        FUNCTIONS, HOME, INCARNATION, OPENED, ObjectNames, ROLE_SEQUENCES, SCHEMA, SKIPPED_TO,
-        TAKE, TERMINATED,
+        ENDED, FUNCTIONS, HOLD_FUNCTIONS, HOME, INCARNATION, OPENED, ObjectNames, ROLE_SEQUENCES,
+        SCHEMA, SKIPPED_TO, TAKE, TERMINATED,
     },
     tables::{self, GuardedTable},
     template::{GuardTemplate, OPTIONAL_FUNCTIONS},
@@ -54,7 +54,7 @@ pub(crate) async fn read_without_canary(
     reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<InstalledGuard, StoreError> {
-    let ((tables, missing), bodies, record) = futures::try_join!(
+    let ((tables, missing), (bodies, hold_bodies), record) = futures::try_join!(
         tables::read(reader, template),
         read_bodies(reader, template),
         read_record(reader, &template.names)
@@ -66,6 +66,7 @@ pub(crate) async fn read_without_canary(
     Ok(InstalledGuard {
         record,
         bodies,
+        hold_bodies,
         hash,
         tables,
         missing,
@@ -79,20 +80,20 @@ pub(crate) async fn installed_hash(
     reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<Option<String>, StoreError> {
-    Ok(read_bodies(reader, template)
-        .await?
-        .map(|bodies| template.hash(bodies.iter().map(String::as_str))))
+    let (bodies, _) = read_bodies(reader, template).await?;
+    Ok(bodies.map(|bodies| template.hash(bodies.iter().map(String::as_str))))
 }
 
-/// The bodies of the functions, as [`InstalledGuard`] has them.
+/// The bodies of the functions, as [`InstalledGuard`] has them: those in the hash, and those of [`HOLD_FUNCTIONS`].
 async fn read_bodies(
     reader: Reader<'_>,
     template: &GuardTemplate,
-) -> Result<Option<Vec<String>>, StoreError> {
+) -> Result<(Option<Vec<String>>, Vec<String>), StoreError> {
     let names = &template.names;
     let all: Vec<_> = FUNCTIONS
         .into_iter()
         .chain(OPTIONAL_FUNCTIONS)
+        .chain(HOLD_FUNCTIONS)
         .map(|name| names.plain(name))
         .collect();
     let required = &all[..FUNCTIONS.len()];
@@ -107,7 +108,13 @@ async fn read_bodies(
         .filter(|row| row.get("is_required"))
         .count()
         == FUNCTIONS.len();
-    Ok(is_complete.then(|| functions.iter().map(|row| row.get("body")).collect()))
+
+    let hold_names = HOLD_FUNCTIONS.map(|name| names.plain(name));
+    let (of_holds, hashed): (Vec<_>, Vec<_>) = functions
+        .iter()
+        .partition(|row| hold_names.contains(&row.get("name")));
+    let bodies = |rows: Vec<&Row>| rows.iter().map(|row| row.get("body")).collect();
+    Ok((is_complete.then(|| bodies(hashed)), bodies(of_holds)))
 }
 
 /// The fence's row; `None` when there is no fence.
@@ -118,7 +125,7 @@ pub(crate) async fn read_record(
     let sequences = record_sequences(names);
 
     let sql = include_str!("../queries/fence_table.sql");
-    let others = ["let_in", "seen", HOME, TERMINATED].map(|name| names.object(name));
+    let others = ["let_in", "seen", HOME, TERMINATED, ENDED].map(|name| names.object(name));
     let relation = reader
         .prepared(
             sql,

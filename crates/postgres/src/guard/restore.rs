@@ -39,8 +39,9 @@ impl LoadState {
     /// Reads only the catalogue.
     pub(crate) async fn read(reader: Reader<'_>, names: &ObjectNames) -> Result<Self, StoreError> {
         let canary = names.canary();
-        let [own_tables, canary_tables] = [names, &canary]
-            .map(|names| ["fence", "keys", "extended", "thing"].map(|table| names.plain(table)));
+        let [own_tables, canary_tables] = [names, &canary].map(|names| {
+            ["fence", "keys", "extended", "ended", "thing"].map(|table| names.plain(table))
+        });
 
         let sql = render(
             include_str!("../queries/loaded_guard.sql"),

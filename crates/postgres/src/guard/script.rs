@@ -10,7 +10,7 @@ use fencedlock_core::{
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
-    checked, install,
+    checked, hand_over, install,
     installed::MANUAL_GENERATION,
     names::{
         CONDITION, HOME, INCARNATION, KEY_FUNCTIONS, OPENED, ROLE_SEQUENCES, SCHEMA, SKIPPED_TO,
@@ -21,13 +21,35 @@ use super::{
 };
 
 /// How long the script retries to lock the tables. Nothing runs it again automatically.
-const RETRY_FOR: Duration = Duration::from_secs(75);
+pub(super) const RETRY_FOR: Duration = Duration::from_secs(75);
 
-/// Returns an idempotent script that installs the guard. It begins with `precondition`, which may raise an error.
+/// Returns an idempotent script that installs the guard, and gives it to the operator if an application owns it. It
+/// begins with `precondition`, which may raise an error.
 pub(crate) fn installation(template: &GuardTemplate, precondition: Option<String>) -> String {
+    let [begin, finish] = hand_over::statements(template);
+    let parts = precondition
+        .into_iter()
+        .chain([begin])
+        .chain(steps(template))
+        .chain([finish]);
+    one_statement(&parts.collect::<Vec<_>>())
+}
+
+/// Like [`installation`], for a database that has no operator.
+pub(crate) fn installation_for_tests(template: &GuardTemplate) -> String {
+    one_statement(&steps(template))
+}
+
+fn one_statement(parts: &[String]) -> String {
+    render(
+        include_str!("../sql/one_statement.sql"),
+        &[("@script@", parts.join("\n\n"))],
+    )
+}
+
+fn steps(template: &GuardTemplate) -> Vec<String> {
     let [plan, attach] = for_tables(template);
-    let mut parts = Vec::from_iter(precondition);
-    parts.extend([
+    let mut parts = Vec::from([
         "-- The schema of everything that fencedlock installs.".to_owned(),
         // Without the privilege to create it, `create schema if not exists` would fail even if it exists.
         include_str!("../sql/schema.sql").trim_end().to_owned(),
@@ -50,10 +72,7 @@ pub(crate) fn installation(template: &GuardTemplate, precondition: Option<String
     ));
 
     parts.push(attach);
-    render(
-        include_str!("../sql/one_statement.sql"),
-        &[("@script@", parts.join("\n\n"))],
-    )
+    parts
 }
 
 /// Returns a script that creates the role `worker`, with the privileges to write the declared tables.

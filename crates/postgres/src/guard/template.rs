@@ -8,6 +8,7 @@ use fencedlock_core::{
     epoch::recover::MARGIN,
     util::{digest::hash, sql::render},
 };
+use fencedlock_store::sql_rules;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
@@ -15,8 +16,9 @@ use super::{
     incarnation,
     layout::{Layout, nullable_text},
     names::{
-        CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames,
-        RELATIONS, ROLE_SEQUENCES, SCHEMA, SLOTS, SWEEP, TAKE, TAKE_KEY,
+        BEGIN_HOLD, CHECK_KEY, CONDITION, END_HOLD, ENTER, FUNCTIONS, HOLD_FUNCTIONS,
+        KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames, RELATIONS, ROLE_SEQUENCES, SCHEMA, SLOTS,
+        SWEEP, TAKE, TAKE_KEY,
     },
 };
 
@@ -71,6 +73,8 @@ pub struct GuardTemplate {
     pub epochs: Epochs,
     /// How long an owner that takes the fence itself waits for a former owner's open transaction.
     pub(crate) patience: Duration,
+    /// Whether a library installs the guard. It then deletes its expired keys itself, and records nothing for an operator.
+    pub(crate) is_migration: bool,
     /// Text replacements with which tests inject defects into the functions.
     pub(crate) defects: Defects,
 }
@@ -101,6 +105,7 @@ impl GuardTemplate {
             layout,
             epochs: Epochs::Operator,
             patience: Duration::ZERO,
+            is_migration: false,
             defects: Vec::new(),
         }
     }
@@ -191,6 +196,7 @@ impl GuardTemplate {
 
         for object in [
             "guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE, TAKE_KEY, ENTER,
+            BEGIN_HOLD, END_HOLD,
         ] {
             values.push((
                 format!("@{object}_name@"),
@@ -251,12 +257,31 @@ impl GuardTemplate {
                 "@by_lock@",
                 hash([include_str!("../sql/by_lock.sql")])[..8].to_owned(),
             ),
+            // Likewise for the functions that are no part of the hash.
+            (
+                "@hold_functions@",
+                hash(HOLD_FUNCTIONS.map(|function| self.body_template(function)))[..8].to_owned(),
+            ),
+            ("@mode@", escape_literal(self.mode_for_libraries())),
+            (
+                "@default_retention@",
+                interval(sql_rules::key_retention(None)),
+            ),
             ("@no_owner@", escape_literal(NO_OWNER)),
             ("@recovery_margin@", MARGIN.to_string()),
             ("@slots@", SLOTS.to_string()),
             ("@checked_sweep_batch@", CHECKED_SWEEP_BATCH.to_string()),
             ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
         ]
+    }
+
+    /// The word by which the guard tells a worker library whether it enforces.
+    fn mode_for_libraries(&self) -> &'static str {
+        match self.mode {
+            GuardMode::Observe => "observed",
+            GuardMode::Enforce if self.names.boundary.ends_with("_for_tests") => "testing",
+            GuardMode::Enforce => "enforced",
+        }
     }
 
     /// Replaces object names with their placeholders, so that guards from one template are equal. The
@@ -321,6 +346,11 @@ impl GuardTemplate {
             .chain(OPTIONAL_FUNCTIONS.into_iter().filter(is_declared))
     }
 
+    /// Those of [`HOLD_FUNCTIONS`] that this guard has.
+    pub(super) fn hold_functions(&self) -> impl Iterator<Item = &'static str> {
+        HOLD_FUNCTIONS.into_iter().filter(|_| self.has_keys())
+    }
+
     /// Returns the SQL that defines the functions, and lets the writer roles call those for owners. `take` is
     /// dropped, and recreated if needed, so that only current writers may call it.
     pub(crate) fn functions(&self) -> String {
@@ -346,6 +376,7 @@ impl GuardTemplate {
 
         let bodies: Vec<_> = self
             .declared_functions()
+            .chain(self.hold_functions())
             .map(|function| {
                 (
                     format!("@{function}_body@"),
@@ -358,32 +389,28 @@ impl GuardTemplate {
             .map(|(name, body)| (name.as_str(), body.clone()))
             .collect();
 
-        let key_functions = KEY_FUNCTIONS
-            .map(|function| self.names.object(function))
-            .join(", ");
-        values.push(("@worker_functions_text@", escape_literal(&key_functions)));
+        let key_functions = escape_literal(&self.key_functions());
+        values.push(("@worker_functions_text@", key_functions));
 
+        let by_lock = |body| format!("do {};\n", escape_literal(body));
         let for_owners = match self.epochs {
             Epochs::Operator => String::new(),
-            Epochs::Tokens => self.grant_to_writers(
-                include_str!("../sql/by_lock.sql"),
-                &[
-                    format!(
-                        "execute on function {}(bigint, bigint, text)",
-                        self.names.object(TAKE)
-                    ),
-                    format!("select on sequence {}", self.names.object("floor")),
-                ],
-            ),
+            Epochs::Tokens => by_lock(include_str!("../sql/by_lock.sql")) + &self.writer_grants(),
             Epochs::Database => {
-                self.grant_to_writers(
-                    include_str!("../sql/keys/by_lock.plpgsql"),
-                    &[format!("execute on function {key_functions}")],
-                ) + &self.check_functions()
+                by_lock(include_str!("../sql/keys/by_lock.plpgsql"))
+                    + &self.writer_grants()
+                    + &self.check_functions()
             }
         };
 
         self.fill(&parts.concat(), &values) + &for_owners
+    }
+
+    /// The names of [`KEY_FUNCTIONS`], as a list in SQL.
+    fn key_functions(&self) -> String {
+        KEY_FUNCTIONS
+            .map(|function| self.names.object(function))
+            .join(", ")
     }
 
     /// Returns the SQL that defines the lock's `enter` and the shared functions.
@@ -405,11 +432,21 @@ impl GuardTemplate {
         format!("\ndo {};", escape_literal(&body))
     }
 
-    /// Returns the SQL that runs `by_lock`, which defines the functions that find a lock's fences by its name,
-    /// and grants the writer roles the privileges to call them.
-    fn grant_to_writers(&self, by_lock: &str, privileges: &[String]) -> String {
-        let mut lines = vec![format!("do {};", escape_literal(by_lock))];
+    /// Returns the SQL that grants the writer roles the privileges to take the fence.
+    pub(super) fn writer_grants(&self) -> String {
+        let privileges = match self.epochs {
+            Epochs::Operator => return String::new(),
+            Epochs::Tokens => vec![
+                format!(
+                    "execute on function {}(bigint, bigint, text)",
+                    self.names.object(TAKE)
+                ),
+                format!("select on sequence {}", self.names.object("floor")),
+            ],
+            Epochs::Database => vec![format!("execute on function {}", self.key_functions())],
+        };
 
+        let mut lines = Vec::new();
         for writer in &self.layout.writers {
             lines.push(grant_schema_usage(writer));
             let writer = escape_identifier(writer);
@@ -478,21 +515,22 @@ impl GuardTemplate {
     /// Lets the owners of the guarded tables read what is in the schema: pg_dump reads all of it. Lets the
     /// guard's functions use their sequences. If no table is listed, those that the writers may write count.
     pub(crate) fn grant_readers(&self, tables: &str) -> String {
-        let tables = if self.layout.lists_no_tables() {
-            format!(
-                "array({})",
-                self.fill(include_str!("../queries/written_tables.sql"), &[])
-            )
-        } else {
-            tables.to_owned()
-        };
+        if !self.layout.lists_no_tables() {
+            return self.grant_readers_of(tables);
+        }
 
+        let written = self.fill(include_str!("../queries/written_tables.sql"), &[]);
+        self.grant_readers_of(&format!("array({written})"))
+    }
+
+    /// Like [`Self::grant_readers`], for exactly these tables.
+    pub(super) fn grant_readers_of(&self, tables: &str) -> String {
         // These names need no quotes in an array.
         let objects = [self.names.all_plain(), self.names.canary().all_plain()]
             .concat()
             .join(",");
         let values = [
-            ("@tables@", tables),
+            ("@tables@", tables.to_owned()),
             (
                 "@canary_take_key_name@",
                 escape_literal(&self.names.canary().object(TAKE_KEY)),
@@ -578,7 +616,7 @@ const IS_IN_THE_WAY: &str = "l.granted and l.pid is distinct from pg_backend_pid
     @fence_oid@::oid) and l.database = (select oid from pg_database where datname = current_database()) and l.mode \
     not in ('AccessShareLock', 'RowShareLock', 'SIReadLock')";
 
-fn interval(duration: Duration) -> String {
+pub(super) fn interval(duration: Duration) -> String {
     format!("interval '{} ms'", duration.as_millis())
 }
 

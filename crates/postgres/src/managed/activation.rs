@@ -40,13 +40,13 @@ impl Postgres {
             self.database.for_activation(&self.declaration).await?
         };
 
-        let mut record = guard::read_record(session.reader(), &self.names).await?;
+        let mut record = self.read_record(&session).await?;
         if record.is_none() && !is_installing {
             self.database.record_missing_guard(&self.declaration, epoch);
             self.database.pool.release(session);
             drop(turn);
             (session, turn) = self.database.for_installation(&self.declaration).await?;
-            record = guard::read_record(session.reader(), &self.names).await?;
+            record = self.read_record(&session).await?;
         }
 
         // Boxed, so that the activations in the queue stay small.
@@ -271,7 +271,7 @@ impl Postgres {
             .connect(requested)
             .await
             .map_err(ExamineError::into_inner)?;
-        let record = guard::read_record(session.reader(), &self.names).await?;
+        let record = self.read_record(&session).await?;
         self.database.pool.release(session);
 
         Ok(Observation {

@@ -8,10 +8,10 @@ use fencedlock_core::{
 };
 use fencedlock_rules::SetupFault;
 use fencedlock_store::{
-    Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Recovery, StoreError, Timers, Urgency,
-    blocked::BlockedActivations, restore::GuardHistory, scheduler::Schedulers, sql_rules,
-    terminations::Terminated,
+    Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, MovedBy,
+    Observation, Owner, PollCallback, QueuedExamination, QueuedFenceRead, Recovery, StoreError,
+    Timers, Urgency, blocked::BlockedActivations, restore::GuardHistory, scheduler::Schedulers,
+    sql_rules, terminations::Terminated,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -22,8 +22,8 @@ use crate::{
     connection::settings::ConnectionConfig,
     guard,
     guard::{
-        Epochs, GuardTemplate, install::InstallError, layout::Layout, names::ObjectNames,
-        script::installation, template::Defects,
+        Epochs, GuardTemplate, hand_over, install::InstallError, layout::Layout,
+        names::ObjectNames, script::installation, template::Defects,
     },
     monitor::snapshot::PolledBoundary,
 };
@@ -175,8 +175,26 @@ impl Postgres {
             layout: self.layout(),
             epochs,
             patience: self.patience(),
+            is_migration: false,
             defects: self.defects.clone(),
         }
+    }
+
+    /// The template whose objects no application's role may own.
+    pub(super) fn template_to_own(&self, session: &Session) -> GuardTemplate {
+        self.template(session, self.epochs(MovedBy::Unknown, None))
+    }
+
+    /// Reads the fence's row. Fails if that could run an application's code with privileges that it lacks. With tables,
+    /// the operator is a member of their owner anyway, and only a proof asks for the hand-over.
+    pub(super) async fn read_record(
+        &self,
+        session: &Session,
+    ) -> Result<Option<guard::FenceRecord>, StoreError> {
+        if !self.spec.declared().has_tables() {
+            hand_over::require_done(session, &self.template_to_own(session)).await?;
+        }
+        guard::read_record(session.reader(), &self.names).await
     }
 
     /// Fails if the API server's lock needs another kind of fence. A change of the kind voids every claim, so a
@@ -299,6 +317,7 @@ pub(crate) fn script_template(
         layout: Layout::new(spec),
         epochs,
         patience: sql_rules::patience(spec.patience),
+        is_migration: false,
         defects: Vec::new(),
     }
 }

@@ -16,7 +16,7 @@ use crate::{
     Session,
     audit::{declared_roles, logins, ownership, publications::Publication, server, sharing},
     guard,
-    guard::{GuardTemplate, InstalledGuard, install, keys, names::SCHEMA},
+    guard::{GuardTemplate, InstalledGuard, hand_over, install, keys, names::SCHEMA},
     guard_plans,
 };
 
@@ -57,6 +57,8 @@ impl Postgres {
         session: &Session,
         since: Instant,
     ) -> Result<Vec<Problem>, StoreError> {
+        hand_over::require_done(session, &self.template_to_own(session)).await?;
+
         let record = guard::read_record(session.reader(), &self.names).await?;
         let template = self.template(session, self.epochs(MovedBy::Unknown, record.as_ref()));
         let installed = guard::read(session.reader(), &template).await?;

@@ -21,13 +21,13 @@ use super::{
 };
 use crate::{
     Session,
-    audit::{event_triggers, sharing::Sharing},
+    audit::{bypass, event_triggers, sharing::Sharing},
     connection::settings::ConnectionConfig,
     guard,
     guard::{
         Epochs, GuardTemplate, checked, failure,
         failure::Repair,
-        install, keys, opening,
+        hand_over, install, keys, opening,
         restore::{self, LoadState},
     },
     proof::{canary, probes, transaction_probes},
@@ -67,7 +67,11 @@ impl Postgres {
         request: &ExamineRequest,
         since: Instant,
     ) -> Result<Examination, ExamineError> {
-        // First, because the operator may have lost the privileges to read the guard too.
+        hand_over::require_done(session, &self.template_to_own(session))
+            .await
+            .map_err(bypass::audit_failed)?;
+
+        // Before any read, because the operator may have lost the privileges to read the guard too.
         let repaired = self.restore_privileges(session).await;
 
         let load = LoadState::read(session.reader(), &self.names).await?;

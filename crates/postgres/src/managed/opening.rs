@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::backend::Postgres;
 use crate::{
     Session, guard,
-    guard::{Epochs, FenceRecord, opening},
+    guard::{Epochs, FenceRecord, hand_over, opening},
 };
 
 impl Postgres {
@@ -18,7 +18,9 @@ impl Postgres {
             .await?;
 
         let template = self.template(&session, Epochs::Operator);
-        opening::open(&mut session, &template, &self.declaration.uid).await?;
+        if !self.awaits_hand_over(&session).await? {
+            opening::open(&mut session, &template, &self.declaration.uid).await?;
+        }
         self.database.pool.release(session);
         Ok(())
     }
@@ -28,9 +30,19 @@ impl Postgres {
             .database
             .session(Work::Takeover, Instant::now())
             .await?;
-        let record = guard::read_record(session.reader(), &self.names).await?;
+        let is_closed = !self.awaits_hand_over(&session).await?
+            && guard::read_record(session.reader(), &self.names)
+                .await?
+                .is_some_and(|record| record.is_closed_or_closing());
         self.database.pool.release(session);
-        Ok(record.is_some_and(|record| record.is_closed_or_closing()))
+        Ok(is_closed)
+    }
+
+    /// Whether the guard is still the application's. Without tables, it refuses no write that an opening would admit.
+    async fn awaits_hand_over(&self, session: &Session) -> Result<bool, StoreError> {
+        let template = self.template_to_own(session);
+        Ok(template.layout.lists_no_tables()
+            && hand_over::awaited_from(session, &template).await?.is_some())
     }
 
     /// Whether the guard should enforce, and was opened.

@@ -29,7 +29,7 @@ impl Postgres {
         LoadState::read(session.reader(), &self.names)
             .await?
             .require_own_tables(&self.names)?;
-        let Some(record) = guard::read_record(session.reader(), &self.names).await? else {
+        let Some(record) = self.read_record(session).await? else {
             return Err(guard_is_lost());
         };
         let epochs = match (record.keys, self.epochs(MovedBy::Unknown, Some(&record))) {

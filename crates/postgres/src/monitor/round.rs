@@ -46,6 +46,10 @@ impl<'a> Round<'a> {
         subject: &PolledBoundary,
     ) -> Result<Snapshot, StoreError> {
         let session = self.session;
+        if subject.managed.is_some() && subject.template.layout.lists_no_tables() {
+            step(guard::hand_over::require_done(session, &subject.template)).await?;
+        }
+
         let installed = step(guard::read_without_canary(
             session.reader(),
             &subject.template,

@@ -13,7 +13,7 @@ use crate::{
     audit::{bypass::DatabaseFacts, sharing},
     guard::{
         Declaration, FenceRecord, GuardTemplate, InstalledGuard,
-        names::{FUNCTIONS, OPTIONAL_RELATIONS, RELATIONS, ROLE_SEQUENCES, SCHEMA},
+        names::{FUNCTIONS, HOLD_FUNCTIONS, OPTIONAL_RELATIONS, RELATIONS, ROLE_SEQUENCES, SCHEMA},
         roles_in_use,
         roles_in_use::RolesInUse,
         template::OPTIONAL_FUNCTIONS,
@@ -145,6 +145,7 @@ impl PolledBoundary {
         let mode = installed.mode(template);
         let guard = (
             &installed.hash,
+            &installed.hold_bodies,
             record.oid,
             &record.nonce,
             record.is_unlogged,
@@ -237,6 +238,7 @@ impl PolledBoundary {
         let functions: Vec<_> = FUNCTIONS
             .into_iter()
             .chain(OPTIONAL_FUNCTIONS)
+            .chain(HOLD_FUNCTIONS)
             .chain(["reset"])
             .flat_map(of_both)
             .collect();

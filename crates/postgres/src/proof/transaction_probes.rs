@@ -13,7 +13,7 @@ use crate::{
     guard::{
         GuardTemplate, check_protocol,
         layout::Checks,
-        names::{SCHEMA, SWEEP},
+        names::{BEGIN_HOLD, SCHEMA, SWEEP},
     },
 };
 
@@ -69,7 +69,7 @@ impl PostgresCanary<'_> {
         answers.add(Probe::ForeignClaimRefused, outcome);
 
         let former = self.take().await?;
-        let current = self.take().await?;
+        let current = self.begin_hold().await?;
         let outcome = self
             .attempt(
                 "a former owner's transaction",
@@ -106,7 +106,22 @@ impl PostgresCanary<'_> {
 
     /// Takes the key of the canary's row, and returns the claim.
     async fn take(&self) -> Result<String, StoreError> {
-        let take = self.take_key(None, ROW_KEY);
+        self.claim_after(&self.take_key(None, ROW_KEY)).await
+    }
+
+    /// Like [`Self::take`], with the call of the worker libraries.
+    async fn begin_hold(&self) -> Result<String, StoreError> {
+        let names = &self.template.names;
+        let take = format!(
+            "select {}({}, {}(), false, true, null)",
+            names.object(BEGIN_HOLD),
+            escape_literal(ROW_KEY),
+            names.object("ticket")
+        );
+        self.claim_after(&take).await
+    }
+
+    async fn claim_after(&self, take: &str) -> Result<String, StoreError> {
         self.control
             .run(&format!(
                 "begin isolation level read committed; {} {take}; commit",

@@ -1,6 +1,6 @@
 -- The bodies of the guard's functions $2 in schema $1, if their attributes are intact. Those in $3 are required.
 -- A function that is named after the lock belongs to the boundary whose table of keys, $4, it uses.
-select p.prosrc as body, p.proname::text = any($3) as is_required
+select p.proname::text as name, p.prosrc as body, p.proname::text = any($3) as is_required
 from pg_proc p join pg_namespace n on n.oid = p.pronamespace join pg_language l on l.oid = p.prolang
 where n.nspname = $1 and p.proname = any($2::text[]::name[]) and l.lanname = 'plpgsql'
   and case p.prorettype

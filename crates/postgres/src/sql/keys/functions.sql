@@ -2,7 +2,8 @@ do $do$
 begin
   if (select prosecdef and strpos(prosrc, @keys_name@) = 0 from pg_proc where oid = to_regproc(@take_key_name@)) then
     raise duplicate_function using message = format('another write boundary already issues the epochs of lock %s in this database', @lock@),
-      hint = 'List all tables in one boundary. If the other one was deleted, run fencedlock guard remove for it.';
+      hint = 'List all tables in one boundary. If a migration installed the guard, name the boundary after its lock, as LOCK-db. '
+        'If the other one was deleted, run fencedlock guard remove for it.';
   end if;
 end $do$;
 create or replace function @schema@.@ticket@() returns bigint
@@ -11,9 +12,13 @@ create or replace function @schema@.@take_key@(ticket bigint, of_key text) retur
   language plpgsql security definer set search_path = pg_catalog, pg_temp as @take_key_body@;
 create or replace function @schema@.@extend_key@(of_claim text) returns void
   language plpgsql security definer set search_path = pg_catalog, pg_temp as @extend_key_body@;
+create or replace function @schema@.@begin_hold@(of_key text, ticket bigint, is_waiting_lock boolean, may_block boolean, pairs text) returns text
+  language plpgsql security definer set search_path = pg_catalog, pg_temp as @begin_hold_body@;
+create or replace function @schema@.@end_hold@(claims text, has_succeeded boolean) returns text
+  language plpgsql security definer set search_path = pg_catalog, pg_temp as @end_hold_body@;
 create or replace function @schema@.@sweep@(retention interval, batch int) returns bigint
   language plpgsql security definer set search_path = pg_catalog, pg_temp as @sweep_body@;
-revoke all on function @schema@.@ticket@, @schema@.@take_key@, @schema@.@extend_key@, @schema@.@sweep@ from public;
+revoke all on function @schema@.@ticket@, @schema@.@take_key@, @schema@.@extend_key@, @schema@.@begin_hold@, @schema@.@end_hold@, @schema@.@sweep@ from public;
 -- Workers may be calling these functions, so they are replaced instead of dropped. That keeps the privileges of former writer roles.
 do $do$
 declare former regrole;

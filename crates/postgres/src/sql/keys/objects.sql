@@ -11,3 +11,5 @@ create table if not exists @schema@.@keys@ (
 );
 -- Separate from the fence, because an update of its row would block or fail the owner's own transactions.
 create table if not exists @schema@.@extended@ (epoch bigint primary key, extended_at timestamptz not null);
+-- The last hold of each key that has ended. A crash or a failover empties it, which costs a waiting lock one refusal.
+create unlogged table if not exists @schema@.@ended@ (key text collate "C" primary key, epoch bigint not null, is_clean boolean not null);

@@ -1,0 +1,23 @@
+-- Complete a hand-over, now that every function has the text of this script.
+do $do$
+declare one text;
+begin
+  if current_setting('fencedlock.hands_over', true) is distinct from 'on' then
+    return;
+  end if;
+
+  for one in
+    select statement from (
+      select format('alter function %s', oid::regprocedure), false from pg_proc
+       where pronamespace = 'fencedlock'::regnamespace and proname = any(@objects@::name[]) and pg_get_userbyid(proowner) <> @operator@
+      union all
+      select format('alter table %s', oid::regclass), relkind = 'S' from pg_class
+       where relnamespace = 'fencedlock'::regnamespace and relname = any(@objects@::name[]) and pg_get_userbyid(relowner) <> @operator@
+    ) object(statement, is_sequence) order by is_sequence
+  loop
+    execute format('%s owner to %I', one, @operator@);
+  end loop;
+
+  -- The privileges of the former owner, which may be a writer, have passed to the new one.
+  execute @writer_grants@;
+end $do$;
