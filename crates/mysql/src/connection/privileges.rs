@@ -307,7 +307,8 @@ pub(crate) async fn definer_routines(session: &mut Session) -> Result<Vec<Define
     let sql = format!(
         "select routine_schema, routine_name, definer, routine_type = 'PROCEDURE' from {routines} where \
          security_type = 'DEFINER' and routine_schema not in ('sys', 'mysql') and not (routine_schema = \
-         'fencedlock' and routine_name in ('ticket', 'take_key', 'extend_key', 'take_checked', 'enter', 'claim_state'))"
+         'fencedlock' and routine_name in ('ticket', 'take_key', 'extend_key', 'take_checked', 'enter', 'claim_state', \
+         'begin_hold', 'end_hold'))"
     );
 
     let rows = session.query(&sql).await?;

@@ -15,6 +15,7 @@ use fencedlock_core::{
 
 use super::{
     context::Context,
+    holds,
     template::{ROLE, SCHEMA},
 };
 use crate::connection::{
@@ -39,6 +40,8 @@ struct Blocker {
     user: String,
     /// Whether its lock is a shared one, as the guard takes for a write. A take or an activation has an exclusive one.
     is_shared: bool,
+    /// The ID of the fence, if it is that of a key.
+    slot: u64,
     description: String,
 }
 
@@ -108,8 +111,9 @@ pub(crate) async fn attempt(session: &mut Session, statement: &str) -> Result<bo
     }
 }
 
-/// Terminates the transactions for which a take of a key has waited longer than `patience`. The take cannot
-/// do that itself: MariaDB lists the session that holds a lock only while another session waits for it.
+/// Terminates the transactions for which a take of a key has waited longer than `patience`, unless the key's hold has
+/// ended cleanly. The take cannot do that itself: MariaDB lists the session that holds a lock only while another session
+/// waits for it.
 pub(crate) async fn unblock_takes(context: &Context, session: &mut Session) -> Result<()> {
     let condition = format!(
         "w.is_take and r.trx_wait_started <= now() - interval {} second and exists (select 1 from \
@@ -117,8 +121,31 @@ pub(crate) async fn unblock_takes(context: &Context, session: &mut Session) -> R
         context.patience().as_secs() + 1,
         context.template.key()
     );
-    let blockers = find(session, &condition).await?;
-    terminate(context, session, &blockers).await
+
+    for blocker in find(session, &condition).await? {
+        let result = terminate_unless_ended(context, session, &blocker).await;
+        session.run("rollback").await?;
+
+        match result {
+            // The hold is ending now. The next round decides.
+            Err(error) if error.is_busy() => {}
+            result => result?,
+        }
+    }
+
+    Ok(())
+}
+
+/// Terminates the blocker of a take, unless its key's hold has ended cleanly. The caller must roll back.
+async fn terminate_unless_ended(
+    context: &Context,
+    session: &mut Session,
+    blocker: &Blocker,
+) -> Result<()> {
+    if holds::lock_end(session, blocker.slot).await? {
+        return Ok(());
+    }
+    terminate(context, session, std::slice::from_ref(blocker)).await
 }
 
 /// The transactions that block the waiting statements which match `condition`.
@@ -154,6 +181,7 @@ fn parse_blocker(row: &Row) -> Blocker {
         transaction: row.number(4),
         user: row.text(1),
         is_shared: row.flag(5),
+        slot: row.number(6),
         description,
     }
 }

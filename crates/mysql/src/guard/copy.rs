@@ -24,13 +24,15 @@ use crate::connection::{
 };
 
 /// The procedures of a copy without fences. As after the removal of a guard, every take succeeds.
-const UNGUARDED_PROCEDURES: [&str; 6] = [
+const UNGUARDED_PROCEDURES: [&str; 8] = [
     "select 0 as ticket",
     UNGUARDED_TAKE,
     "begin end",
     UNGUARDED_TAKE,
     "set @fencedlock_claim = claims",
     "select 'unknown' as state",
+    "select concat('taken removed optional ', convert(of_lock using utf8mb4), '=0@unguarded') as answer",
+    "select 'removed unknown' as answer",
 ];
 const UNGUARDED_TAKE: &str =
     "select concat(convert(of_lock using utf8mb4), '=0@unguarded') as claim";

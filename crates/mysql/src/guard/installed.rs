@@ -10,10 +10,11 @@ use fencedlock_core::{
 use fencedlock_store::{Fence, PolledFence, proof::OtherGuard};
 use serde::{Deserialize, Serialize};
 
+use super::holds;
 use super::incarnation::{self, SKIPPED_EPOCHS};
 use super::template::{
-    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, SPARE_EPOCHS, Template,
-    UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
+    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, HOLD_PROCEDURES, PROCEDURES, Routine, SCHEMA,
+    SPARE_EPOCHS, Template, UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
 };
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
@@ -39,7 +40,7 @@ pub(crate) struct Record {
     pub(crate) is_shared: bool,
     /// Whether the mode is Observe. The procedure `take_key` reads it.
     pub(crate) is_observing: bool,
-    /// Whether no installed trigger refuses a worker's write that has no claim. The procedure `claim_state` reads it.
+    /// Whether no installed trigger refuses a worker's write that has no claim. The workers' procedures read it.
     pub(crate) admits_unclaimed: bool,
     /// The schemas that may contain its triggers.
     pub(crate) schemas: BTreeSet<String>,
@@ -775,9 +776,15 @@ impl Installed {
     /// Whether writes or takes depend on one of the guard's tables. The procedures of earlier versions use fewer.
     pub(super) fn needs_table(&self, template: &Template, name: &str) -> bool {
         template.needs_table(name)
-            || [SPARE_EPOCHS, incarnation::TABLE].contains(&name)
+            || [SPARE_EPOCHS, holds::TABLE, incarnation::TABLE].contains(&name)
                 && template.has_keys
                 && self.procedures_use(name)
+    }
+
+    /// Whether the guard has had all [`PROCEDURES`] of the current version.
+    pub(super) fn had_all_procedures(&self) -> bool {
+        let row = self.row.as_ref();
+        row.is_some_and(|row| row.record.has_incarnation) && !self.has_earlier_procedures()
     }
 
     /// Whether the guard's row in `active_incarnations` is gone.
@@ -880,6 +887,7 @@ impl Installed {
                 .body
                 .as_ref()
                 .is_some_and(|body| !template.accepts(wanted, body)),
+            None if HOLD_PROCEDURES.contains(&wanted.name.as_str()) => self.had_all_procedures(),
             None => !template.can_do_without(&wanted.name),
         });
 
@@ -921,6 +929,11 @@ impl Installed {
                 .get(name)
                 .map(|routine| (&routine.body, &routine.modified_at));
             texts.push(format!("{routine:?} {}", self.lacks_checks(template)));
+        }
+
+        let of_holds = HOLD_PROCEDURES.iter().filter(|_| template.has_keys);
+        for routine in of_holds.filter_map(|name| self.procedures.get(*name)) {
+            texts.push(format!("{:?} {}", routine.body, routine.modified_at));
         }
 
         hash(texts.iter().map(String::as_str))

@@ -11,6 +11,7 @@ use fencedlock_store::{Activation, StoreError, blocked, sql_rules};
 use super::{
     blockers, checked,
     context::Context,
+    holds::{self, TAKE_MARGIN},
     installed::{CHECKED_DIVIDER, GuardRow, Installed},
     observed,
     template::{CHECKED_SUFFIX, SCHEMA, Template},
@@ -25,8 +26,6 @@ use crate::connection::{
 const BATCH: usize = 1_000;
 /// The time after which one proof leaves the remaining work to the next.
 const BUDGET: Duration = Duration::from_secs(15);
-/// A take waits this much longer than `patience`, so that the operator can terminate its blockers.
-const TAKE_MARGIN: Duration = Duration::from_secs(30);
 
 /// Lets `writers` take keys. If the guard had no keys before, all earlier claims are voided first.
 ///
@@ -286,8 +285,10 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
             let ids = list(locked.iter().map(|row| row.number(0)));
             let delete = format!(
                 "use {SCHEMA}; delete k from key_fences k force index (primary) where id in ({ids}); delete from \
-                 {SCHEMA}.key_extensions where id in ({ids}); update {SCHEMA}.fences set swept_epoch = \
-                 greatest(swept_epoch, {highest}) where guard = {key}; commit"
+                 {SCHEMA}.key_extensions where id in ({ids}); delete e from {} e force index (primary) where id in \
+                 ({ids}); update {SCHEMA}.fences set swept_epoch = greatest(swept_epoch, {highest}) where guard = \
+                 {key}; commit",
+                holds::TABLE
             );
             session.run(&delete).await
         }

@@ -8,7 +8,9 @@ use fencedlock_core::api::{GuardMode, WriteBoundary};
 use super::{
     incarnation,
     installed::{Installed, Table},
-    template::{MAX_MESSAGE, PROCEDURES, Routine, TAKE_CHECKED, Template, Version, fill},
+    template::{
+        HOLD_PROCEDURES, MAX_MESSAGE, PROCEDURES, Routine, TAKE_CHECKED, Template, Version, fill,
+    },
 };
 use crate::connection::quote::{QualifiedName, literal};
 
@@ -16,7 +18,8 @@ use crate::connection::quote::{QualifiedName, literal};
 const TAKE_KEY_WITHOUT_FRESH_CLAIMS: &str = include_str!("../sql/migrations/format_4/take_key.sql");
 /// The text of `take_key` and `take_checked` in which each take commits the counter of epochs by itself.
 const TAKE_WITHOUT_SPARE_EPOCHS: &str = include_str!("../sql/migrations/format_5/take.sql");
-/// The texts of [`Template::procedures`] that ignore the incarnation, in the same order.
+/// The texts of [`Template::procedures`] that ignore the incarnation, in the same order. That format lacks the
+/// others.
 const PROCEDURES_WITHOUT_INCARNATIONS: [&str; 6] = [
     include_str!("../sql/migrations/format_6/ticket.sql"),
     include_str!("../sql/migrations/format_6/take.sql"),
@@ -122,11 +125,14 @@ impl Template {
         self.with_defects(&fill(body, &values))
     }
 
-    /// One of the [`Self::procedures`] as stored format 6 has it.
+    /// One of the [`Self::procedures`] as stored format 6 has it, or as it is if that format lacks it.
     pub(crate) fn without_incarnations(&self, wanted: &Routine) -> Routine {
         let mut texts = PROCEDURES.iter().zip(PROCEDURES_WITHOUT_INCARNATIONS);
         let text = texts.find(|(name, _)| **name == wanted.name);
-        wanted.with_body(self.procedure_body(&wanted.name, text.map_or("", |(_, text)| text)))
+        wanted.with_body(text.map_or_else(
+            || wanted.body.clone(),
+            |(_, text)| self.procedure_body(&wanted.name, text),
+        ))
     }
 
     /// Whether an installed text of one of the [`Self::procedures`] is the current one, or an earlier one that this guard
@@ -161,9 +167,16 @@ impl Installed {
             || PROVABLE.into_iter().any(has_earlier) && !self.is_in_force(template, table)
     }
 
-    /// Whether the server has the workers' procedures, and none of them knows of incarnations.
+    /// Whether the server has the workers' procedures, and none of them knows of incarnations. The
+    /// [`HOLD_PROCEDURES`] do not count, because they outlast a rollback and the load of an earlier release's dump.
     pub(crate) fn has_earlier_procedures(&self) -> bool {
-        !self.procedures.is_empty() && !self.procedures_use(incarnation::TABLE)
+        let mut bodies = self
+            .procedures
+            .iter()
+            .filter(|(name, _)| !HOLD_PROCEDURES.contains(&name.as_str()))
+            .map(|(_, routine)| routine.body.as_deref().unwrap_or_default())
+            .peekable();
+        bodies.peek().is_some() && !bodies.any(|body| body.contains(incarnation::TABLE))
     }
 
     /// The version to compare the guard with: an earlier one that can be proven, until a table has been upgraded.

@@ -8,6 +8,7 @@ pub(crate) mod copy;
 pub(crate) mod ddl;
 pub(crate) mod definer;
 pub(crate) mod for_tests;
+pub(crate) mod holds;
 pub(crate) mod incarnation;
 pub(crate) mod install;
 pub(crate) mod installed;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{
-    activate, checked, ddl, incarnation,
+    activate, checked, ddl, holds, incarnation,
     install::SCHEMA_LOCK,
     installed::{self, GuardRow, unless_missing},
     template::{
@@ -104,10 +104,29 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
     }
 
     run_each(session, statements).await?;
+    delete_rows_of_deleted_keys(session).await?;
     Ok(Removed {
         tables: own.iter().map(|trigger| trigger.table.clone()).collect(),
         had_transactions,
     })
+}
+
+/// Deletes the extensions and the marks of the keys that have no fence. A deletion that joins the fences would lock those
+/// of other guards.
+async fn delete_rows_of_deleted_keys(session: &mut Session) -> Result<()> {
+    for table in ["key_extensions", holds::TABLE] {
+        let orphans = format!(
+            "select id from {SCHEMA}.{table} where id not in (select id from {SCHEMA}.key_fences)"
+        );
+        for rows in unless_missing(session.query(&orphans).await)?.chunks(1_000) {
+            let ids = list(rows.iter().map(|row| row.number(0)));
+            session
+                .run(&format!("delete from {SCHEMA}.{table} where id in ({ids})"))
+                .await?;
+        }
+    }
+
+    Ok(())
 }
 
 /// The statements that delete the spare epochs of a guard and its canary.
@@ -137,18 +156,6 @@ pub(crate) async fn delete_fence(
     session: &mut Session,
     template: &Template,
 ) -> Result<Option<u64>> {
-    let expired = format!(
-        "select id from {SCHEMA}.key_extensions where id not in (select id from {SCHEMA}.key_fences)"
-    );
-    for rows in unless_missing(session.query(&expired).await)?.chunks(1_000) {
-        let ids = list(rows.iter().map(|row| row.number(0)));
-        session
-            .run(&format!(
-                "delete from {SCHEMA}.key_extensions where id in ({ids})"
-            ))
-            .await?;
-    }
-
     unless_missing(session.query(&checked::delete_mode(template)).await)?;
     let key = template.key();
     let unbind = format!(

@@ -64,10 +64,9 @@ fn missing_part(template: &Template, installed: &Installed) -> Option<String> {
     }
 
     let lacks_procedure = |name: &&str| {
-        let had_all = record.has_incarnation && !installed.has_earlier_procedures();
         row.has_keys()
             && !installed.procedures.contains_key(*name)
-            && (had_all || was_complete && !template.can_do_without(name))
+            && (installed.had_all_procedures() || was_complete && !template.can_do_without(name))
     };
     let procedure = PROCEDURES.into_iter().find(lacks_procedure);
     if let Some(name) = procedure

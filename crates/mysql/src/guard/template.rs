@@ -6,9 +6,9 @@ use fencedlock_core::{
     util::digest::hash,
 };
 
-use super::incarnation;
 pub(crate) use super::text::SCHEMA;
 pub(super) use super::text::fill;
+use super::{holds, incarnation};
 use crate::connection::{
     error::{NO_CLAIM, NOT_OWNER, STALE_TICKET},
     quote::{LOGIN, QualifiedName, identifier, list, literal},
@@ -43,14 +43,20 @@ pub(crate) const IS_RECORD: &str = "length(id) > 3";
 /// The start of a trigger that never fails a write, even if the guard's objects are gone, locked or new.
 const IGNORE_ERRORS: &str = "begin declare exit handler for sqlexception begin end;";
 /// The names of the procedures that workers call. All guards of a server share them.
-pub(crate) const PROCEDURES: [&str; 6] = [
+pub(crate) const PROCEDURES: [&str; 8] = [
     "ticket",
     "take_key",
     "extend_key",
     TAKE_CHECKED,
     ENTER,
     CLAIM_STATE,
+    BEGIN_HOLD,
+    END_HOLD,
 ];
+/// The [`PROCEDURES`] that the worker libraries call for each hold, which guards before stored format 7 lack.
+pub(crate) const HOLD_PROCEDURES: [&str; 2] = [BEGIN_HOLD, END_HOLD];
+pub(crate) const BEGIN_HOLD: &str = "begin_hold";
+const END_HOLD: &str = "end_hold";
 /// The procedure that tells a library how its hold has ended. No guard depends on it: without it, the claim stays in use.
 pub(crate) const CLAIM_STATE: &str = "claim_state";
 /// The [`PROCEDURES`] for checked transactions, which guards before stored format 5 lack.
@@ -64,13 +70,14 @@ pub(crate) const SPARE_EPOCHS: &str = "spare_epochs";
 /// How long a change of a guard waits for another one, in seconds.
 pub(crate) const LOCK_WAIT: u64 = 5;
 /// The tables that all guards of a server share.
-pub(crate) const COMMON_TABLES: [&str; 12] = [
+pub(crate) const COMMON_TABLES: [&str; 13] = [
     incarnation::TABLE,
     "guards",
     "fences",
     SPARE_EPOCHS,
     "key_fences",
     "key_extensions",
+    holds::TABLE,
     "openings",
     "opening_hints",
     "former_claims",
@@ -294,9 +301,11 @@ impl Template {
         !self.has_tables || !self.writers.is_empty() && self.writers.iter().all(is_shared_with)
     }
 
-    /// Whether the guard works without one of the [`PROCEDURES`].
+    /// Whether a guard of an earlier version works without one of the [`PROCEDURES`].
     pub(crate) fn can_do_without(&self, procedure: &str) -> bool {
-        procedure == CLAIM_STATE || !self.is_checked() && CHECKED_PROCEDURES.contains(&procedure)
+        procedure == CLAIM_STATE
+            || HOLD_PROCEDURES.contains(&procedure)
+            || !self.is_checked() && CHECKED_PROCEDURES.contains(&procedure)
     }
 
     /// The guard of the canary: the same text with a fence of its own.
@@ -333,7 +342,7 @@ impl Template {
             "opening_hints" | "former_claims" => self.version.has_fresh_claims(),
             incarnation::TABLE => self.triggers_read_incarnation(),
             "check_modes" | "check_marks" | "checked_takes" => self.is_checked(),
-            SPARE_EPOCHS => false,
+            SPARE_EPOCHS | holds::TABLE => false,
             _ => true,
         }
     }
@@ -771,22 +780,33 @@ impl Template {
     }
 
     /// The [`PROCEDURES`] of a lock with `epochs: Database`.
-    pub(crate) fn procedures(&self) -> [Routine; 6] {
+    pub(crate) fn procedures(&self) -> [Routine; 8] {
         let take = "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4";
         [
             ("ticket", "of_lock blob", include_str!("../sql/ticket.sql")),
-            ("take_key", take, include_str!("../sql/take.sql")),
+            ("take_key", take, include_str!("../sql/take_claim.sql")),
             (
                 "extend_key",
                 "of_lock blob, of_claim blob",
                 include_str!("../sql/extend_key.sql"),
             ),
-            (TAKE_CHECKED, take, include_str!("../sql/take.sql")),
+            (TAKE_CHECKED, take, include_str!("../sql/take_claim.sql")),
             (ENTER, "claims mediumblob", include_str!("../sql/enter.sql")),
             (
                 CLAIM_STATE,
                 "of_lock blob, of_claim blob",
                 include_str!("../sql/claim_state.sql"),
+            ),
+            (
+                BEGIN_HOLD,
+                "of_lock blob, of_key mediumtext character set utf8mb4, ticket bigint, is_waiting_lock boolean, \
+                 pairs text character set utf8mb4",
+                include_str!("../sql/begin_hold.sql"),
+            ),
+            (
+                END_HOLD,
+                "of_lock blob, claims mediumblob, has_succeeded boolean",
+                include_str!("../sql/end_hold.sql"),
             ),
         ]
         .map(|(name, parameters, body)| Routine {
@@ -810,6 +830,7 @@ impl Template {
             ("@is_take_key@", (name == "take_key").to_string()),
         ];
         values.extend(incarnation::values());
+        holds::add_values(&mut values);
         self.with_defects(&fill(template, &values))
     }
 

@@ -9,11 +9,7 @@ begin
     end;
     start transaction;
     @identify_once@
-    select case when of_claim = concat(of_lock, '=mode') then
-                  case when locate('"isObserving":true', g.record) > 0 then 'observed' when right(g.boundary, 10) = '_for_tests' then 'testing' else 'enforced' end
-                when k.id is null then 'lost'
-                when locate('"admitsUnclaimed":true', g.record) > 0 then 'optional'
-                else 'required' end into state
+    select case when of_claim = concat(of_lock, '=mode') then @mode@ when k.id is null then 'lost' else @need@ end into state
       from fencedlock.guards g left join fencedlock.active_incarnations i on i.guard = g.id
       left join fencedlock.key_fences k on k.id = @slot@ and k.guard = g.id and k.claim = of_claim and (@is_key_live@ or @refuses_nothing@)
      where g.key_lock = of_lock and not g.is_removed and locate('=0@', of_claim) = 0 and concat(@@global.read_only) in ('0', 'OFF') limit 1;

@@ -52,6 +52,12 @@ create table if not exists fencedlock.key_extensions (
   extended_at datetime        not null
 ) engine = InnoDB;
 
+create table if not exists fencedlock.ended_holds (
+  id       bigint unsigned not null primary key,
+  claim    varbinary(1024) null,
+  is_clean boolean         not null default false
+) engine = InnoDB;
+
 create table if not exists fencedlock.openings (
   guard     binary(16) not null primary key,
   opened_at datetime   not null

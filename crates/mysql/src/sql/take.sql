@@ -10,7 +10,7 @@ take: begin
   declare its_hash binary(32) default unhex(sha2(of_key, 256));
   declare marks, slot, former, issued, swept, lowest, its_epoch, drawn, spare, mask bigint unsigned;
   declare waits int default 0;
-  declare mine, replaced varbinary(1024);
+  declare replaced varbinary(1024);
   declare continue handler for not found begin end;
   set transaction isolation level read committed;
   begin
@@ -21,15 +21,16 @@ take: begin
     end;
     start transaction;
     @identify_once@
-    select g.id, g.nonce, g.key_writers, g.is_removed, locate('"isObserving":true', g.record) > 0, g.take_timeout, f.epoch, f.ticket_floor, k.id, k.epoch, i.ticket_mask, @is_live@
-      into its_guard, its_nonce, writers, removed, observing, timeout, issued, lowest, slot, former, mask, is_current
+    select g.id, g.nonce, g.key_writers, g.is_removed, locate('"isObserving":true', g.record) > 0, g.take_timeout, f.epoch, f.ticket_floor, k.id, k.epoch, i.ticket_mask, @is_live@,
+           k.claim, @mode@, @need@
+      into its_guard, its_nonce, writers, removed, observing, timeout, issued, lowest, slot, former, mask, is_current, replaced, its_mode, need
       from fencedlock.guards g join fencedlock.fences f on f.guard = g.id left join fencedlock.active_incarnations i on i.guard = g.id
       left join fencedlock.key_fences k on k.guard = g.id and k.key_hash = its_hash
      where g.key_lock = of_lock;
     set checked = left(writers, 1) <=> x'00', divider = if(checked, x'00', x'0a');
     if removed then
       commit;
-      select concat(convert(of_lock using utf8mb4), if(checked, '=0@0-0000000000000000-checked', '=0@unguarded')) as claim;
+      set mine = concat(of_lock, if(checked, '=0@0-0000000000000000-checked', '=0@unguarded')), need = 'optional';
       leave take;
     end if;
     if checked and @is_take_key@ then
@@ -46,7 +47,7 @@ take: begin
     if ticket > issued and (observing or exists (select 1 from fencedlock.openings o where o.guard = its_guard)) then
       set ticket = issued;
     end if;
-    if ticket > issued or ticket < lowest or ticket < former then
+    if ticket > issued or ticket < lowest or ticket < former or @has_owner@ then
       @refuse_ticket@
     end if;
     set session innodb_lock_wait_timeout = timeout;
@@ -81,7 +82,12 @@ take: begin
       set former = null, lowest = null;
       select k.epoch, k.claim into former, replaced from fencedlock.key_fences k where k.id = slot for update skip locked;
       if former is null or waits = 4 then
+        select count(*) into marks from @clean_end@ and k.id = slot;
+        set awaited = slot;
+        set session innodb_lock_wait_timeout = if(marks > 0, greatest(timeout, @take_margin@ + 1) - @take_margin@, timeout);
         select k.epoch, k.claim into former, replaced from fencedlock.key_fences k where k.id = slot for update;
+        set awaited = null;
+        set session innodb_lock_wait_timeout = timeout;
         select f.epoch, f.swept_epoch, f.ticket_floor into issued, swept, lowest from fencedlock.fences f where f.guard = its_guard and f.claim is null for update;
         leave draw;
       elseif waits > 0 then
@@ -105,7 +111,7 @@ take: begin
       start transaction;
       set waits = waits + 1;
     end loop;
-    if former is null or lowest is null or ticket < lowest or ticket < if(former = 0, swept, former) then
+    if former is null or lowest is null or ticket < lowest or ticket < if(former = 0, swept, former) or @has_owner@ then
       @refuse_ticket@
     end if;
     set its_epoch = coalesce(spare, issued + 1);
@@ -141,5 +147,4 @@ take: begin
   end;
   set @fencedlock_has_waited = waits > 0;
   set @fencedlock_fresh_claim = substring_index(concat_ws(x'0a', mine, cast(@fencedlock_fresh_claim as binary)), x'0a', 256);
-  select convert(mine using utf8mb4) as claim;
 end
