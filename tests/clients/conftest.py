@@ -9,7 +9,8 @@ from pathlib import Path
 import psycopg
 import pytest
 import servers
-from libraries import ALL, Libraries
+from harm import Harm
+from libraries import ALL, RELEASE, Libraries
 from servers import boundary
 from session import (
     IMPATIENT,
@@ -36,6 +37,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
     config.addinivalue_line("markers", "slow: it runs only with CLIENTS_ALL")
     config.addinivalue_line("markers", "on_mysql: it uses MySQL, although it is not in test_mysql.py")
+    config.addinivalue_line("markers", "harmed_by_release(*prefixes, reason): with CLIENTS_RELEASE, it must find harm in these workers, by default in all")
 
 
 def parameter(item: pytest.Item, name: str) -> str | None:
@@ -62,9 +64,18 @@ def is_selected(item: pytest.Item) -> bool:
     return count <= (1 if marks & {"core", "everywhere"} else 0)
 
 
+def expect_harm_of_release(item: pytest.Item) -> None:
+    for mark in item.iter_markers("harmed_by_release"):
+        if WORKER_OF[parameter(item, "access")].startswith(mark.args or ""):
+            item.add_marker(pytest.mark.xfail(reason=f"in the last release, {mark.kwargs['reason']}", raises=Harm, strict=True))
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
     items[:] = filter(is_selected, items)
+    if RELEASE:
+        for item in items:
+            expect_harm_of_release(item)
 
 
 @pytest.fixture(scope="session")
@@ -129,8 +140,8 @@ def checked_mysql(directory: Path) -> Iterator[servers.MySql]:
     (directory / "checked").mkdir()
     with servers.mysql(directory / "checked") as server:
         server.script((Path(__file__).parent / "schema-mysql.sql").read_text())
-        for lock in [REPORT, IMPATIENT]:
-            server.guard(lock, boundary("MySQL", lock, transactions={}, writerUsers=["shop"]))
+        server.guard(REPORT, boundary("MySQL", REPORT, transactions={}, writerUsers=["shop"]))
+        server.guard(IMPATIENT, boundary("MySQL", IMPATIENT, transactions={}, writerUsers=["shop"], patience="1s"))
         server.guard(OBSERVED, boundary("MySQL", OBSERVED, "Observe", transactions={}, writerUsers=["shop"]))
         server.install_for_tests(TESTED)
         yield server
@@ -188,7 +199,7 @@ def connect(
         def open_session(single: bool = False, port: int | None = None, database: str | None = None) -> Session:
             session = stack.enter_context(closing(Session(port or worker_port(WORKER_OF[access]))))
             if isinstance(run, MySqlRun):
-                server = run.server.port, "shop"
+                server = run.server.port, database or "shop"
             elif route == "pgbouncer" and single:
                 server = pgbouncer, "checked_single" if run.is_checked else "single"
             else:
@@ -197,6 +208,18 @@ def connect(
             return session
 
         yield open_session
+
+
+@pytest.fixture
+def start_worker(access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path) -> Iterator[Callable[..., int]]:
+    """Starts a worker with these variables, and returns its port. Its warnings go to the file `log` in `tmp_path`."""
+    with ExitStack() as stack:
+
+        def start(**variables: str) -> int:
+            log = stack.enter_context((tmp_path / "log").open("w"))
+            return stack.enter_context(libraries.worker(WORKER_OF[access], variables | {"REDIS_PORTS": str(redis_ports[0])}, log))
+
+        yield start
 
 
 @pytest.fixture

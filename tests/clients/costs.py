@@ -1,17 +1,73 @@
-"""Counts what holds cost on a guard with checked transactions, for test_cost.py and benches/holds.py."""
+"""Counts what holds cost on a guard with checked transactions, for test_cost.py, test_round_trips.py and benches/holds.py."""
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from dataclasses import dataclass
 
 from libraries import languages
+from relay import Relay, counting_relay
 from session import REPORT, WORKER_OF, MySqlRun, Run, Session
 
 SESSIONS, HOLDS = 8, 400
+# Drivers prepare a statement on the server after five executions.
+WARMING_ROUNDS, COUNTED_ROUNDS = 6, 4
+
+
+@dataclass(frozen=True)
+class AddedCost:
+    """What a hold adds to a program on warm pools. All but the last are round trips."""
+
+    transaction_of_one_write: int
+    transaction_of_many_writes: int
+    hold_inside_transaction: int
+    each_autocommit_write: float
+    each_autocommit_read: float
+    new_connections: int
 
 
 def open_pool(session: Session, access: str, run: Run, size: int) -> None:
-    server = (run.server.port, "shop") if isinstance(run, MySqlRun) else (run.database.info.port, run.database.info.dbname)
-    session.ok("open", access, *server, size, "direct")
+    session.ok("open", access, run.port, run.database_name, size, "direct")
+
+
+def round_trips(session: Session, relay: Relay, run: Run, steps: str) -> int:
+    commands = {
+        "hold": ("hold", "redis", REPORT, run.key),
+        "write": ("exec", run.insert("counted")),
+        "read": ("query", "select concat('', count(*)) from counters where run = ''"),
+    }
+    before = relay.round_trips
+    for step in steps.split():
+        session.ok(*commands.get(step, (step,)))
+    return relay.round_trips - before
+
+
+def added_round_trips(session: Session, relay: Relay, run: Run, steps: str) -> int:
+    """Compares the best rounds, because a pool tests a connection that has been idle, as on a busy machine."""
+    plain_steps = " ".join(step for step in steps.split() if step not in ("hold", "end"))
+    held, plain = (min(round_trips(session, relay, run, each) for _ in range(COUNTED_ROUNDS)) for each in (steps, plain_steps))
+    return held - plain
+
+
+def added_cost(worker_port: int, access: str, run: Run, many_writes: int = 100) -> AddedCost:
+    """The lock does not wait, so each hold reads a ticket."""
+    short, inside = "hold begin write commit end", "begin write hold write end commit"
+    with run.read_committed(), counting_relay(run.port) as relay, closing(Session(worker_port)) as session:
+        session.ok("open", access, relay.port, run.database_name, 2, "direct")
+        for _ in range(WARMING_ROUNDS):
+            round_trips(session, relay, run, f"{short} {inside} hold write read end")
+        connections = relay.connections
+
+        def added(steps: str) -> int:
+            return added_round_trips(session, relay, run, steps)
+
+        return AddedCost(
+            transaction_of_one_write=added(short),
+            transaction_of_many_writes=added(f"hold begin {'write ' * many_writes} commit end"),
+            hold_inside_transaction=added(inside),
+            each_autocommit_write=(added(f"hold {'write ' * 5} end") - added("hold write end")) / 4,
+            each_autocommit_read=(added(f"hold {'read ' * 5} end") - added("hold read end")) / 4,
+            new_connections=relay.connections - connections,
+        )
 
 
 def statements_of_short_hold(worker_port: int, access: str, run: MySqlRun) -> list[str]:

@@ -2,6 +2,7 @@
 
 import threading
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -23,13 +24,19 @@ class RemoteLock(Protocol):
 class ScriptedLock:
     """Answers as the test says, and records its calls. By default it grants each one, as a re-entrant lock does for its owner."""
 
-    is_busy: bool = False
     has_expired: bool = False
+    # What happens once, before the worker learns that it has the lock. It stands for a wait, or for a stall directly after the acquisition.
+    meanwhile: Callable[[], object] | None = None
+    # True if the lock is busy from the second acquisition on.
+    is_granted_once: bool = False
     calls: list[str] = field(default_factory=list)
 
     def acquire(self) -> bool:
         self.calls.append("acquire")
-        return not self.is_busy
+        is_first = self.calls.count("acquire") == 1
+        if is_first and self.meanwhile:
+            self.meanwhile()
+        return is_first or not self.is_granted_once
 
     def release(self) -> bool:
         self.calls.append("release")

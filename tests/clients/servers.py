@@ -70,6 +70,12 @@ def install_for_tests(url: str, lock: str) -> None:
     run(os.environ["FENCEDLOCK"], "guard", "install-for-tests", lock, "--worker-role", "shop", env=os.environ | {"FENCEDLOCK_DATABASE_URL": url})
 
 
+def remove_guard(url: str, lock: str) -> None:
+    """Removes the guard of `boundary`, without --purge."""
+    namespace, name = lock.split("/")
+    run(os.environ["FENCEDLOCK"], "guard", "remove", name, "--namespace", namespace, "--yes", env=os.environ | {"FENCEDLOCK_DATABASE_URL": url})
+
+
 class Postgres:
     """The role `shop` owns the databases. Passwords equal role names."""
 
@@ -107,15 +113,15 @@ def postgres(directory: Path, is_durable: bool = False) -> Iterator[Postgres]:
 
 
 @contextmanager
-def pgbouncer(directory: Path, server: Postgres) -> Iterator[int]:
+def pgbouncer(directory: Path, server: Postgres, pool_size: int = 10, query_wait_timeout: int = TIMEOUT) -> Iterator[int]:
     """Transaction mode. All clients of the database `single` or `checked_single` share one server connection."""
     port = free_port()
     (directory / "users.txt").write_text('"shop" "shop"\n')
     (directory / "pgbouncer.ini").write_text(f"""
 [databases]
-scenarios = host=127.0.0.1 port={server.port} pool_size=10
+scenarios = host=127.0.0.1 port={server.port} pool_size={pool_size}
 single = host=127.0.0.1 port={server.port} dbname=scenarios pool_size=1
-checked = host=127.0.0.1 port={server.port} pool_size=10
+checked = host=127.0.0.1 port={server.port} pool_size={pool_size}
 checked_single = host=127.0.0.1 port={server.port} dbname=checked pool_size=1
 [pgbouncer]
 listen_addr = 127.0.0.1
@@ -124,6 +130,8 @@ unix_socket_dir =
 auth_type = plain
 auth_file = {directory}/users.txt
 pool_mode = transaction
+query_wait_timeout = {query_wait_timeout}
+stats_users = shop
 ignore_startup_parameters = extra_float_digits
 """)
     # It refuses to run as root, and Debian installs it outside an ordinary user's PATH.
@@ -166,8 +174,10 @@ class MySql:
     def guard(self, lock: str, manifest: str) -> None:
         """Applies the set-up script, then lets `shop` take keys. That is the operator's part, which needs a control plane."""
         self.install(manifest, "--database-epochs")
-        self.query(f"update fencedlock.guards set key_lock = lock_name, key_writers = '\\nshop\\n', take_timeout = {TIMEOUT} where lock_name = '{lock}'")
         spec, is_observing = json.loads(manifest)["spec"]["mysql"], json.loads(manifest)["spec"]["mode"] == "Observe"
+        # The operator adds 30 s to the patience.
+        timeout = int(spec["patience"].removesuffix("s")) + 30 if "patience" in spec else TIMEOUT
+        self.query(f"update fencedlock.guards set key_lock = lock_name, key_writers = '\\nshop\\n', take_timeout = {timeout} where lock_name = '{lock}'")
         self.is_checked = "transactions" in spec
         admits_unclaimed = "sharedTables" not in spec or "shop" in spec.get("sharedWith", [])
         record = json.dumps({"admitsUnclaimed": admits_unclaimed, "isObserving": is_observing}, separators=(",", ":"))
@@ -206,9 +216,12 @@ class MySql:
             for name, value in settings:
                 self.query(f"set global {name} = {value}")
 
+    def admin_url(self) -> str:
+        self.script("create user if not exists admin; grant all on *.* to admin with grant option")
+        return f"mysql://admin@127.0.0.1:{self.port}"
+
     def install_for_tests(self, lock: str) -> None:
-        self.script("create user admin; grant all on *.* to admin with grant option")
-        install_for_tests(f"mysql://admin@127.0.0.1:{self.port}", lock)
+        install_for_tests(self.admin_url(), lock)
 
     def create_procedures(self) -> None:
         """Creates those of the operator's procedures that are missing."""

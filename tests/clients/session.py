@@ -138,6 +138,7 @@ class Run:
         self.key = uuid.uuid4().hex
         self.database = database
         self.is_checked = database.info.dbname == "checked"
+        self.port, self.database_name = database.info.port, database.info.dbname
         self.redis = [redis.Redis("127.0.0.1", port) for port in redis_ports]
 
     @property
@@ -165,6 +166,9 @@ class Run:
     def rows(self) -> list[tuple[str, str]]:
         """The committed notes, each with the claim that it arrived with."""
         return self.database.execute("select note, claim from items where run = %s order by id", [self.key]).fetchall()
+
+    def notes(self) -> list[str]:
+        return [note for note, _ in self.rows()]
 
     def take_statement(self, name: str = REPORT) -> str:
         return f"select {self.take_routine}('{name}', fencedlock.ticket('{name}'), '{self.key}')"
@@ -253,6 +257,7 @@ class MySqlRun(Run):
         self.key = uuid.uuid4().hex
         self.server = server
         self.is_checked = server.is_checked
+        self.port, self.database_name = server.port, "shop"
         self.redis = [redis.Redis("127.0.0.1", port) for port in redis_ports]
 
     def connect(self, user: str = "shop") -> pymysql.Connection:

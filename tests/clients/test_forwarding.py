@@ -2,11 +2,12 @@
 
 import re
 import textwrap
+import uuid
 
 import pytest
 from libraries import Libraries
 from servers import ROOT, Postgres
-from session import EVERY_GUARD, EVERY_SERVER, LANGUAGES, MAIN, PROTOCOL, REPORT, Run, Session, message, newer
+from session import EVERY_GUARD, EVERY_SERVER, LANGUAGES, MAIN, PROTOCOL, REPORT, MySqlRun, Run, Session, message, newer
 from test_protocol import encode
 from test_python import run_program
 from test_scenarios import Connect, hold
@@ -29,6 +30,14 @@ def receive(service: Session, guard: str, claim: str | None) -> str:
     assert outcome == "invalid-claim", value
     assert "@" not in value, "the message must not repeat the claim"
     return next((problem for problem in PROBLEMS if message("invalid_claim", lock=REPORT, problem=problem) in value), value)
+
+
+def assert_no_write_succeeds(service: Session, run: Run) -> None:
+    """The failure may already come when the transaction begins."""
+    assert service.attempt("exec", run.insert("autocommit"))[0] != "ok"
+    if service.attempt("begin")[0] == "ok":
+        assert service.attempt("exec", run.insert("transaction"))[0] != "ok"
+        service.attempt("commit")
 
 
 @direct
@@ -59,6 +68,46 @@ def test_only_the_owners_forwarded_claim_writes(connect: Connect, run: Run, guar
     assert receive(service, guard, claim) == "accepted"
     assert run.REFUSAL in service.lost("exec", run.insert("late"))
     assert run.rows() == [("timely", claim), ("unrelated", "")]
+
+
+@direct
+@newer("skip the check of a lock that has no guard in the database")
+@pytest.mark.core
+@pytest.mark.core_without_variations
+@pytest.mark.parametrize("guard", EVERY_GUARD)
+def test_a_claim_is_refused_if_only_other_locks_have_a_guard(worker: Session, run: Run, guard: str) -> None:
+    """The connection is warm, so that nothing that it remembers of another lock can help."""
+    claim = run.take()
+    assert receive(worker, guard, claim) == "accepted"
+    worker.ok("exec", run.insert("guarded"))
+    worker.ok("end")
+
+    worker.ok("forwarded", "test/unguarded", guard, encode(claim.replace(REPORT, "test/unguarded")))
+    assert_no_write_succeeds(worker, run)
+    assert run.notes() == ["guarded"]
+
+
+@direct
+@newer("skip the check of a lock that has no guard in the database")
+@pytest.mark.everywhere
+@pytest.mark.parametrize("form", EVERY_GUARD)
+def test_a_claim_is_refused_where_no_guard_answers(connect: Connect, run: Run, postgres: Postgres, form: str) -> None:
+    """On PostgreSQL the database has no guard, and on MySQL the user lacks EXECUTE."""
+    if isinstance(run, MySqlRun):
+        database = "stranger"
+        run.server.query("create table if not exists stranger.items (run text, note text)")
+    else:
+        database = f"unguarded_{run.key}"
+        postgres.create(database)
+        with postgres.connect(database) as owner:
+            owner.execute("create table items (run text, note text)")
+    service = connect(database=database)
+    service.ok("exec", run.insert("unrelated"))
+
+    assert receive(service, form, f"{REPORT}=7@{uuid.uuid4()}-checked") == "accepted"
+    assert_no_write_succeeds(service, run)
+    service.ok("end")
+    assert service.ok("query", f"select concat('', count(*)) from items where run = '{run.key}'") == "1"
 
 
 @direct

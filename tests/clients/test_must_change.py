@@ -1,16 +1,17 @@
 """The code that a guard must reject shows with fencing off and in mode Observe, where nothing is rejected (docs/libraries.md, Code that must change)."""
 
+import functools
 import re
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from libraries import RELEASE, Libraries
+from libraries import RELEASE
 from servers import Postgres, eventually
-from session import EVERY_SERVER, OBSERVED, REPORT, TESTED, WORKER_OF, MySqlRun, Run, Session, knows_owner, message
+from session import EVERY_SERVER, OBSERVED, REPORT, TESTED, MySqlRun, Run, Session, knows_owner, message
 from test_scenarios import Connect
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
@@ -68,16 +69,9 @@ def access(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def start(connect: Connect, access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path) -> Iterator[Callable[..., Callable[[], Session]]]:
-    """Starts a worker with these variables and a log in `tmp_path`. Returns the function that opens its sessions."""
-    with ExitStack() as stack:
-
-        def start_worker(**variables: str) -> Callable[[], Session]:
-            log = stack.enter_context((tmp_path / "log").open("w"))
-            port = stack.enter_context(libraries.worker(WORKER_OF[access], variables | {"REDIS_PORTS": str(redis_ports[0])}, log))
-            return lambda: connect(port=port)
-
-        yield start_worker
+def start(connect: Connect, start_worker: Callable[..., int]) -> Callable[..., Callable[[], Session]]:
+    """Like `start_worker`, but returns the function that opens the worker's sessions."""
+    return lambda **variables: functools.partial(connect, port=start_worker(**variables))
 
 
 def cases_for(run: Run, access: str) -> list[Case]:
