@@ -6,11 +6,13 @@ Get a `Fences` from the module `django`, `sqlalchemy`, `psycopg`, `psycopg2`, `a
         rebuild(report_id)
 """
 
-from ._claims import claim, forwarded, inherit, propagate
+from ._claims import claim, forwarded, propagate
 from ._errors import CrossedKeys, FencingError, InvalidClaim, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot
 from ._fences import Fences
 from ._hold import Hold
 from ._locks import Lock, OrderedLock
+from ._migration import guard_sql
+from ._threads import inherit
 
 __all__ = [
     "CrossedKeys",
@@ -26,6 +28,7 @@ __all__ = [
     "StaleSnapshot",
     "claim",
     "forwarded",
+    "guard_sql",
     "inherit",
     "propagate",
 ]

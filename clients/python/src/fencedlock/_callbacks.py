@@ -22,17 +22,18 @@ class Attempt:
         self._failure: BaseException | None = None
 
     async def run(self, using: Callable[[Callable[..., object]], object], is_async: bool) -> object:
-        """Returns the lock's result. The lock can neither suppress nor replace one of the library's errors."""
+        """Returns the lock's result. The lock cannot suppress one of the library's errors, and its own error hides none of the work."""
+        is_raised = False
         try:
             result = await resolve(using(self._callback if is_async else lambda *values: finish(self._callback(*values))))
         except Exception as error:
             if self._has_begun and error is not self._failure:
                 self._hold._note_failed_release()
-            if not isinstance(self._failure, FencingError):
-                raise
+            self._failure = _locks.prevailing_error(self._failure, error)
+            is_raised = True
         finally:
             self._may_begin = False
-        if isinstance(self._failure, FencingError):
+        if self._failure and (is_raised or isinstance(self._failure, FencingError)):
             raise self._failure
         if not self._has_begun:
             raise self._failure or _locks.not_acquired(self._name)

@@ -10,6 +10,7 @@ from ._errors import FencingError, LostOwnership, StaleSnapshot
 
 Execute = Callable[[str], object]
 
+_ENTER = "select fencedlock.enter({})"
 _WITH_EARLIER_CLAIMS = """(select string_agg(distinct claim, chr(10))
   from unnest(string_to_array(concat(current_setting('fencedlock.claim', true), chr(10), {}), chr(10))) claim where claim <> '')"""
 _REQUIRE_CLAIMS = """do $$ begin
@@ -39,7 +40,7 @@ async def check(execute: Execute, work: Callable[[], object] | None, own: tuple[
         return await _check_mysql(execute, work, claims)
     every = _WITH_EARLIER_CLAIMS.format(_sql.literal(claims))
     with _sql.refusals():
-        await resolve(execute(_sql.ENTER % every if _sql.checked(claims) else f"select set_config('fencedlock.claim', {every}, true)"))
+        await resolve(execute(_ENTER.format(every) if _sql.checked(claims) else f"select set_config('fencedlock.claim', {every}, true)"))
         if not work:
             return None
         result = await resolve(work())

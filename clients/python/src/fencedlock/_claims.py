@@ -5,11 +5,11 @@ import functools
 import os
 import re
 import threading
+import weakref
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, ParamSpec, TypeVar
 
 from . import _sql
@@ -17,10 +17,10 @@ from ._errors import InvalidClaim
 
 P = ParamSpec("P")
 T = TypeVar("T")
-Pool = TypeVar("Pool", bound=ThreadPoolExecutor)
 
 # Under `fencedlock run`, the whole process is inside the lock.
 _PROCESS_CLAIM = os.environ.get("FENCEDLOCK_CLAIM", "")
+_CLAIM = re.compile(r"[^/=\s]+/[^/=\s]+=[0-9]+@[^\r\n]+")
 
 
 @dataclass(eq=False)
@@ -28,10 +28,11 @@ class Scope:
     """A claim in use. Tasks and transactions that have it keep it after its hold, unless that has ended cleanly."""
 
     claim: str
+    # None for a claim from elsewhere.
     lock_and_key: tuple[str, str] | None = None
     owner: object = None
     ended: bool = False
-    # True if the database has confirmed the claim at the end of the hold, and no trigger demands it.
+    # True if the work and the release have succeeded, the database has confirmed the claim at the end, and no trigger demands it.
     ended_cleanly: bool = False
     # True if a transaction need not be checked until it writes or commits.
     defers_reads: bool = False
@@ -41,6 +42,11 @@ class Scope:
     is_lost: bool = False
     # Asks the guard for its mode.
     is_enforced: Callable[[], bool] = lambda: True
+    allows_procedures: bool = False
+    # True for a forwarded claim, whose statements fail in a database without its lock's guard.
+    needs_guard: bool = False
+    # The connections on which that guard was found.
+    guarded: weakref.WeakSet[Any] = field(default_factory=weakref.WeakSet)
 
 
 scopes: ContextVar[tuple[Scope, ...]] = ContextVar("fencedlock", default=())
@@ -53,9 +59,11 @@ _running: set[Scope] = set()
 def owner() -> tuple[int, object]:
     """The current task or thread. A forked child has its parent's context and thread object, so the process is part of it."""
     try:
-        return os.getpid(), asyncio.current_task() or threading.current_thread()
+        current = asyncio.current_task() or threading.current_thread()
     except RuntimeError:
-        return os.getpid(), threading.current_thread()
+        current = threading.current_thread()
+    # A failed task refers to its connections, which would keep their records of a scope alive.
+    return os.getpid(), weakref.ref(current)
 
 
 def held(lock_and_key: tuple[str, str]) -> Scope | None:
@@ -69,8 +77,7 @@ def enter(scope: Scope) -> None:
 
 
 def leave(scope: Scope) -> None:
-    # The owner is dropped because a failed task refers to its connections, which would keep their records of this scope alive.
-    scope.ended, scope.owner = True, None
+    scope.ended = True
     _running.discard(scope)
     scopes.set(tuple(other for other in scopes.get() if other is not scope))
 
@@ -105,8 +112,13 @@ def current(*others: Scope) -> str:
 
 def carry(*others: Scope) -> str:
     """Like `current`, and records that a statement has the claims."""
-    for scope in (*active(), *others):
+    own = active()
+    for scope in (*own, *others):
         scope.has_statement = True
+
+    # Another task that has begun to work in a hold may be abandoned by it, so it stays checked.
+    if begun := [scope for scope in own if not scope.ended and scope not in _retained.get() and scope.owner not in (None, owner())]:
+        _retained.set((*_retained.get(), *begun))
     return current(*others)
 
 
@@ -153,11 +165,7 @@ def union(*texts: str) -> str:
 
 
 @contextmanager
-def claim(text: str) -> Iterator[None]:
-    """Adds a claim that was obtained elsewhere, such as from a Lease's grant, to the writes in the block."""
-    if "=" not in text:
-        raise ValueError(f"{text!r} is not a claim: expected namespace/lock=epoch@holder")
-    scope = Scope(text)
+def _from_elsewhere(scope: Scope) -> Iterator[None]:
     enter(scope)
     try:
         with _sql.refusals():
@@ -166,9 +174,17 @@ def claim(text: str) -> Iterator[None]:
         leave(scope)
 
 
-def forwarded(lock: str, text: str | None, *, triggers: bool = False) -> AbstractContextManager[None]:
+def claim(text: str, *, allow_procedures: bool = False) -> AbstractContextManager[None]:
+    """Adds claims that were obtained elsewhere, such as from a Lease's grant, to the writes in the block. Raises InvalidClaim for any other text."""
+    if not all(map(_CLAIM.fullmatch, text.split("\n"))):
+        raise InvalidClaim("this text is not a claim: pass whole lines of the form namespace/lock=epoch@holder")
+    return _from_elsewhere(Scope(text, allows_procedures=allow_procedures))
+
+
+def forwarded(lock: str, text: str | None, *, triggers: bool = False, allow_procedures: bool = False) -> AbstractContextManager[None]:
     """Like `claim`, for text from another process. Raises InvalidClaim unless it is one whole checked claim of `lock` (namespace/name).
 
+    A statement of the block fails if its database has no guard for that lock.
     Set `triggers` only if triggers guard the tables that the block writes. Any claim of the lock is then accepted, because they refuse a truncated one.
     """
     prefix, hint = f"{lock}=", ""
@@ -181,7 +197,7 @@ def forwarded(lock: str, text: str | None, *, triggers: bool = False) -> Abstrac
     elif not re.fullmatch("[0-9]+@.+", text[len(prefix) :]):
         problem = "incomplete"
     elif triggers or _sql.checked(text):
-        return claim(text)
+        return _from_elsewhere(Scope(text, allows_procedures=allow_procedures, needs_guard=True))
     else:
         problem, hint = "incomplete", ". If triggers guard the lock's tables, pass triggers=True"
     raise InvalidClaim(f"the forwarded claim for {lock} is {problem}: reject the request, and make the sender forward one whole claim of that lock{hint}")
@@ -203,20 +219,3 @@ def bind(function: Callable[P, T], is_retained: bool = False) -> Callable[P, T]:
 def propagate(function: Callable[P, T]) -> Callable[P, T]:
     """Binds the current claims to a function that will run on another thread. Its writes are checked even after the hold has ended cleanly."""
     return bind(function, is_retained=True)
-
-
-def inherit(pool: Pool) -> Pool:
-    """Makes each task of a thread pool inherit the holds in which it is submitted, as a task of asyncio does. Returns the pool."""
-    if not isinstance(pool, ThreadPoolExecutor):
-        raise TypeError(f"inherit() needs a ThreadPoolExecutor, not {type(pool).__name__}")
-    base: type = type(pool)
-    pool.__class__ = _inheriting(base)
-    return pool
-
-
-@functools.cache
-def _inheriting(base: Any) -> Any:  # noqa: ANN401
-    def submit(pool: ThreadPoolExecutor, function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
-        return base.submit(pool, bind(function), *args, **kwargs)
-
-    return type(base.__name__, (base,), {"submit": submit})

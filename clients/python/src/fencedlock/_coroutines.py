@@ -1,11 +1,14 @@
 """The protocol is written once, as coroutines. With a synchronous lock and database they never suspend, so they run without an event loop."""
 
+import asyncio
 from collections.abc import Awaitable, Coroutine
 from typing import Any, TypeVar
 
 from ._errors import FencingError
 
 T = TypeVar("T")
+
+_ASYNCHRONOUS = "the database or the lock is asynchronous: use `async with`, `aextend`, `acheck`, `arun`, `ainstall` and `arevoke`"
 
 
 async def resolve(value: T | Awaitable[T]) -> T:
@@ -20,4 +23,11 @@ def finish(coroutine: Coroutine[Any, Any, T]) -> T:
         result: T = finished.value
         return result
     coroutine.close()
-    raise FencingError("the database or the lock is asynchronous: use `async with`, `aextend`, `acheck` and `arun`")
+    raise FencingError(_ASYNCHRONOUS)
+
+
+def running_loop() -> asyncio.AbstractEventLoop:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        raise FencingError(_ASYNCHRONOUS) from None

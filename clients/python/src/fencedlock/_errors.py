@@ -17,7 +17,7 @@ class StaleSnapshot(LostOwnership):
 
 
 class NotAcquired(FencingError):
-    """The application's lock was not acquired, so no work has begun."""
+    """The application's lock was not acquired, or its key is still busy, so no work has begun."""
 
 
 class CrossedKeys(FencingError):
@@ -29,4 +29,4 @@ class NothingChecked(FencingError):
 
 
 class InvalidClaim(FencingError):
-    """A forwarded claim is missing, incomplete or of another lock, so no work has begun. Reject the request."""
+    """A claim from elsewhere is missing, incomplete or of another lock, so no work has begun. Reject the request."""

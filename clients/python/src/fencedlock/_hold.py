@@ -5,26 +5,27 @@ from collections.abc import Awaitable, Callable, Sequence
 from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
-from . import _check, _claims, _losses, _sql, _transactions
+from . import _check, _claims, _locks, _losses, _sql, _transactions
 from ._coroutines import finish, resolve
-from ._ending import ClaimStates
-from ._errors import FencingError, NothingChecked
+from ._errors import FencingError, LostOwnership, NothingChecked
+from ._guard import Guard, Mode, State, Taken
 from ._locks import Acquisition
 
 T = TypeVar("T")
-# Acquires the lock, and returns it with a claim for each of the keys. The second argument is true under `async with`.
-Take = Callable[[Sequence[str], bool], Awaitable[tuple[Acquisition, list[str]]]]
+# Acquires the lock, and returns it with a take of each of the keys, of which a re-entry has none. The second argument is true under `async with`.
+Take = Callable[[Sequence[str], bool], Awaitable[tuple[Acquisition, list[Taken]]]]
 
 _log = logging.getLogger("fencedlock")
-# The first hold of each lock that has checked nothing. Only that one warns, so that idle jobs do not flood the log.
-_first_idle: dict[str, _claims.Scope] = {}
+# The first hold of each lock that has checked nothing, or has found its guard removed. Only that one warns, so that the log is not flooded.
+_first_idle: dict[str, object] = {}
+_first_removed: dict[str, object] = {}
 
 
 class Hold:
     """A context manager, for `with` or `async with`. The statements in its block carry the claim.
 
-    Entering raises NotAcquired if the lock is busy. A thread or task that already holds the key keeps its claim, even one that is no longer current.
-    If `release()` or an unlock function fails, leaving raises its error only if the block succeeded and a transaction that it used is still open.
+    Entering always calls the lock, and raises NotAcquired if that is busy. A thread or task that already holds the key keeps its claim, even a stale one.
+    Leaving raises the first of: the block's error, LostOwnership if another worker has taken over, the lock's error, and NothingChecked.
     """
 
     # One for each key.
@@ -34,21 +35,9 @@ class Hold:
     _acquisition: Acquisition
     _is_async: bool
 
-    def __init__(
-        self,
-        name: str,
-        keys: Sequence[str],
-        take: Take,
-        extend: Callable[[str], Awaitable[object]],
-        states: ClaimStates | None,
-        is_mysql: bool,
-        require_check: bool,
-    ) -> None:
-        """`states` is None for an ordered token, whose guard does not tell how a hold has ended."""
-        self._name, self._keys = name, keys
-        self._take, self._extend, self._states = take, extend, states
-        self._is_mysql = is_mysql
-        self._require_check = require_check
+    def __init__(self, guard: Guard, keys: Sequence[str], take: Take, *, require_check: bool, allow_procedures: bool = False, is_ordered: bool = False) -> None:
+        self._guard, self._name, self._keys, self._take = guard, guard.name, keys, take
+        self._require_check, self._allow_procedures, self._is_ordered = require_check, allow_procedures, is_ordered
         self._used = False
 
     @property
@@ -58,7 +47,7 @@ class Hold:
 
     @property
     def lock_value(self) -> Any:  # noqa: ANN401
-        """What acquiring the lock returned, such as the value of `with lock as value`. It is None after a re-entry."""
+        """What acquiring the lock returned, such as the value of `with lock as value`."""
         return self._acquisition.value
 
     def extend(self) -> None:
@@ -69,7 +58,7 @@ class Hold:
         _losses.refuse(*self._outermost)
         for scope in self._scopes:
             if scope.claim:
-                await self._extend(scope.claim)
+                await self._guard.extend(scope.claim)
 
     @overload
     def check(self, execute: Callable[[str], object]) -> None: ...
@@ -90,7 +79,7 @@ class Hold:
         _losses.refuse(*self._outermost)
         if not self.claim:
             return await resolve(work()) if work else None
-        return await _check.check(execute, work, (*self._outermost, *self._scopes), self._is_mysql)
+        return await _check.check(execute, work, (*self._outermost, *self._scopes), self._guard.is_mysql)
 
     async def _enter(self, is_async: bool) -> Self:
         if self._used:
@@ -98,25 +87,31 @@ class Hold:
         self._used, self._is_async = True, is_async
         outer = {key: scope for key in self._keys if (scope := _claims.held((self._name, key)))}
         missing = [key for key in self._keys if key not in outer]
-        self._acquisition, taken = await self._take(missing, is_async) if missing else (Acquisition(), [])
-        claims = {key: scope.claim for key, scope in outer.items()} | dict(zip(missing, taken, strict=True))
-        own = {key: _claims.Scope(claims[key], (self._name, key), _claims.owner()) for key in self._keys}
-        self._scopes, self._outermost = list(own.values()), list((own | outer).values())
-        try:
-            for scope in self._scopes:
-                scope.defers_reads = bool(self._states and await self._states.defers_reads(scope.claim))
-                scope.is_enforced = self._is_enforced
-        except BaseException as error:
-            await self._acquisition.release(error)
-            raise
+        self._acquisition, takes = await self._take(missing, is_async)
 
-        for scope in self._scopes:
+        own = {key: _claims.Scope(scope.claim, defers_reads=scope.defers_reads) for key, scope in outer.items()}
+        own |= {key: _claims.Scope(taken.claim, defers_reads=taken.defers_reads) for key, taken in zip(missing, takes, strict=True)}
+        self._scopes, self._outermost = [own[key] for key in self._keys], [outer.get(key, own[key]) for key in self._keys]
+        for key, scope in zip(self._keys, self._scopes, strict=True):
+            scope.lock_and_key, scope.owner = (self._name, key), _claims.owner()
+            scope.is_enforced, scope.allows_procedures = self._is_enforced, self._allow_procedures
             _claims.enter(scope)
+
+        if any(taken.mode is Mode.REMOVED for taken in takes):
+            await self._report_removed()
         return self
+
+    async def _report_removed(self) -> None:
+        message = f"fencedlock: the guard of {self._name} was removed, so its holds are not fenced"
+        if _first_removed.setdefault(self._name, token := object()) is token:
+            _log.warning("%s", message)
+        if self._require_check:
+            await self.__aexit__(NothingChecked, error := NothingChecked(message), None)
+            raise error
 
     def _is_enforced(self) -> bool:
         try:
-            return self._states is None or finish(self._states.is_enforced())
+            return self._is_ordered or finish(self._guard.is_enforced())
         except FencingError:
             # The database is asynchronous, so a statement cannot wait for its answer.
             return True
@@ -128,38 +123,61 @@ class Hold:
         for scope in self._scopes:
             _claims.leave(scope)
         _transactions.end_hold(self._scopes)
-        # Each statement has carried the claims of all keys.
-        first = self._scopes[0]
-        try:
-            await self._find_clean_end(error)
-            # A refusal at COMMIT or at the end of a pipeline passes no cursor.
-            _sql.raise_if_refused(error)
-            if error is None and self.claim and not first.has_statement:
-                self._report_idle()
-        except BaseException as failure:
-            await self._release(failure)
-            raise
-        is_suppressed = await self._release(error, _transactions.is_left_open_by(first))
-        return is_suppressed and not isinstance(error, FencingError)
 
-    async def _find_clean_end(self, error: BaseException | None) -> None:
+        failure, loss = error, None
+        try:
+            # A refusal at COMMIT or at the end of a pipeline passes no cursor.
+            failure = _sql.as_refusal(error) if error else self._review_idle()
+            loss = await self._end(has_succeeded=failure is None)
+        except BaseException as interruption:
+            failure = interruption
+        if loss and (failure is None or (error is None and isinstance(failure, NothingChecked))):
+            failure = loss
+
+        try:
+            if await self._acquisition.release(failure) and failure is error and not isinstance(error, FencingError):
+                failure = loss
+        except BaseException as release_error:
+            self._note_failed_release()
+            failure = _locks.prevailing_error(failure, release_error) if isinstance(release_error, Exception) else release_error
+
+        if failure is not None and failure is not error:
+            raise failure
+        return error is not None and failure is None
+
+    async def _end(self, has_succeeded: bool) -> LostOwnership | None:
+        """Call it before the lock is released, because a healthy successor makes the claims stale too."""
         taken = [scope for scope in self._scopes if scope in self._outermost]
-        is_clean = self._states is not None and await self._states.ends_cleanly(taken)
+        claims, is_simulated_loss = _claims.union(*(scope.claim for scope in taken)), any(scope.is_lost for scope in taken)
+        has_succeeded = has_succeeded and not is_simulated_loss
+
         # Whatever has the scope of a re-entry has that of the outer hold too, which decides.
         for scope in self._scopes:
-            scope.ended_cleanly = is_clean or scope not in taken
+            scope.ended_cleanly = scope not in taken
+        mode, state = Mode.ENFORCED, State.UNKNOWN if self._is_ordered else State.OPTIONAL
+        if claims and not self._is_ordered:
+            mode, state = await self._guard.end(claims, has_succeeded)
 
-        if is_clean and error is None and any(scope.defers_reads for scope in taken):
+        if is_simulated_loss:
+            return _losses.error(self._name)
+        if state is State.LOST:
+            return self._report_loss(mode)
+        if has_succeeded and state is State.OPTIONAL:
+            await self._end_cleanly(taken)
+        return None
+
+    async def _end_cleanly(self, taken: Sequence[_claims.Scope]) -> None:
+        if any(scope.defers_reads for scope in taken):
             for listener in _transactions.clean_end_listeners:
                 await listener(taken, self._is_async)
-            _transactions.note_left_open(taken)
+        # This precedes the release, after which a successor's take would make a follow-up task fail.
+        for scope in taken:
+            scope.ended_cleanly = True
 
-    async def _release(self, error: BaseException | None, is_left_open: bool = False) -> bool:
-        try:
-            return await self._acquisition.release(error, is_left_open)
-        finally:
-            if self._acquisition.has_failed:
-                self._note_failed_release()
+    def _report_loss(self, mode: Mode) -> LostOwnership | None:
+        message = f"the hold of {self._name} was lost before it ended. What it has committed stands, and a write that bypassed the library was not fenced"
+        _log.warning("fencedlock: %s", message)
+        return LostOwnership(message) if mode in (Mode.ENFORCED, Mode.TESTING) else None
 
     def _note_failed_release(self) -> None:
         """The lock may have expired, so the hold's leftover work stays checked."""
@@ -172,13 +190,17 @@ class Hold:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> bool | None:
         return finish(self.__aexit__(kind, error, traceback))
 
-    def _report_idle(self) -> None:
-        name, first = self._name, self._scopes[0]
+    def _review_idle(self) -> NothingChecked | None:
+        # Each statement has carried the claims of all keys.
+        if not self.claim or self._scopes[0].has_statement:
+            return None
+
         message = (
-            f"fencedlock: no statement was checked in the hold of {name}. Its writes are not fenced if they use another pool or driver, "
+            f"fencedlock: no statement was checked in the hold of {self._name}. Its writes are not fenced if they use another pool or driver, "
             "run in another thread or without the hold's context, or are committed after the hold."
         )
         if self._require_check:
-            raise NothingChecked(message)
-        if self._scopes == self._outermost and _first_idle.setdefault(name, first) is first:
+            return NothingChecked(message)
+        if self._scopes == self._outermost and _first_idle.setdefault(self._name, token := object()) is token:
             _log.warning("%s", message)
+        return None

@@ -2,18 +2,31 @@
 
 import functools
 import inspect
-import logging
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Any, Protocol
 
 from ._coroutines import resolve
-from ._errors import FencingError, NotAcquired
-
-_log = logging.getLogger("fencedlock")
+from ._errors import FencingError, LostOwnership, NotAcquired, NothingChecked
 
 _FORMS = "an object with acquire() and release(), a context manager, or a function that returns one of these or an unlock function"
+# The classes whose `acquire()` waits, by package and name. Those of Redis wait only if they are configured to.
+_WAITING = {
+    ("_thread", "lock"),
+    ("_thread", "RLock"),
+    ("asyncio", "Lock"),
+    ("asyncio", "Semaphore"),
+    ("threading", "Semaphore"),
+    ("multiprocessing", "Lock"),
+    ("multiprocessing", "RLock"),
+    ("kazoo", "Lock"),
+}
+_REDIS = {("redis", "Lock"), ("valkey", "Lock")}
+_READ_LOCKS = {("kazoo", "ReadLock"), ("aiorwlock", "_ReaderLock"), ("readerwriterlock", "_aReader")}
+_SEMAPHORES = {("threading", "Semaphore"), ("asyncio", "Semaphore"), ("kazoo", "Semaphore")}
+# The attributes that show how many owners one of these admits.
+_OWNER_COUNTS = ("_value", "_initial_value", "_bound_value", "max_leases")
 
 
 class Lock(Protocol):
@@ -40,16 +53,21 @@ class Acquisition:
 
     # What the lock returned when it was acquired.
     value: object = None
-    # True if its release has failed, as it does after the lock has expired.
-    has_failed = False
 
     async def is_owned(self) -> bool:
         """False if the lock cannot tell."""
         return False
 
-    async def release(self, error: BaseException | None, is_left_open: bool = False) -> bool:
-        """`error` is that of the block, and `is_left_open` is true if its transaction is. Returns True if the lock suppresses the error."""
+    async def release(self, error: BaseException | None) -> bool:
+        """`error` is that of the block. Returns True if the lock suppresses it, and raises the lock's own error."""
         return False
+
+    async def give_up(self, error: BaseException) -> None:
+        """Releases the lock before any work has begun. A failure must not hide `error`."""
+        try:
+            await self.release(error)
+        except Exception as failure:
+            note_failed_release(error, failure)
 
 
 class _Releasable(Acquisition):
@@ -59,34 +77,50 @@ class _Releasable(Acquisition):
     async def is_owned(self) -> bool:
         return bool(await resolve(self._owned()))
 
-    async def release(self, error: BaseException | None, is_left_open: bool = False) -> bool:
-        """An expired lock cannot be released. That must neither hide LostOwnership nor fail work that has been committed."""
-        try:
-            await resolve(self._release())
-        except Exception as failure:
-            self.has_failed = True
-            # The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
-            if error is None and is_left_open:
-                raise
-            _log.warning("the lock was not released: %s", failure)
+    async def release(self, error: BaseException | None) -> bool:
+        await resolve(self._release())
         return False
 
 
 class _Entered(Acquisition):
-    """A context manager's exit may do more than release, so its errors are raised as by `with`."""
-
     def __init__(self, value: object, leave: Callable[..., object]) -> None:
         self.value, self._leave = value, leave
 
-    async def release(self, error: BaseException | None, is_left_open: bool = False) -> bool:
-        try:
-            return bool(await resolve(self._leave(type(error) if error else None, error, error.__traceback__ if error else None)))
-        except Exception as failure:
-            self.has_failed = failure is not error
-            if not isinstance(error, FencingError):
-                raise
-            _log.warning("the lock was not released: %s", failure)
-            return False
+    async def release(self, error: BaseException | None) -> bool:
+        return bool(await resolve(self._leave(type(error) if error else None, error, error.__traceback__ if error else None)))
+
+
+def note_failed_release(error: BaseException, failure: Exception) -> None:
+    if failure is not error:
+        error.add_note(f"The lock was not released: {failure!r}")
+
+
+def prevailing_error(error: BaseException | None, failure: Exception) -> BaseException:
+    """What a hold raises if `error` has passed through its lock, and the lock has raised `failure`."""
+    is_translated = failure.__cause__ is error and not isinstance(error, FencingError)
+    if error is None or is_translated or isinstance(error, NothingChecked):
+        return failure
+    if isinstance(error, LostOwnership) and error.__cause__ is None and failure is not error:
+        error.__cause__ = failure
+    else:
+        note_failed_release(error, failure)
+    return error
+
+
+def _name(kind: type) -> tuple[str, str]:
+    return kind.__module__.partition(".")[0], kind.__name__
+
+
+def waits(lock: Any) -> bool:  # noqa: ANN401
+    """True only if acquiring the lock is known to wait for its owner. A subclass with an `acquire` of its own may not."""
+    kind = _name(next((base for base in type(lock).__mro__ if "acquire" in vars(base)), type(lock)))
+    return bool(lock.blocking and lock.blocking_timeout != 0) if kind in _REDIS else kind in _WAITING
+
+
+def _reject_shared(lock: object) -> None:
+    kinds = set(map(_name, type(lock).__mro__))
+    if kinds & _READ_LOCKS or (kinds & _SEMAPHORES and any(getattr(lock, count, 1) > 1 for count in _OWNER_COUNTS)):
+        raise FencingError("a shared lock has several owners at once, so it cannot be fenced: put the hold around the exclusive lock only")
 
 
 def _has_methods(lock: object) -> bool:
@@ -102,7 +136,8 @@ def check_form(lock: object) -> None:
         raise TypeError(f"the lock must be {_FORMS}, not {type(lock).__name__}")
 
 
-def check_mode(lock: object, is_async: bool) -> None:
+def check_usable(lock: object, is_async: bool) -> None:
+    _reject_shared(lock)
     entry = next((getattr(lock, name) for name in ("acquire", "__enter__", "__aenter__") if hasattr(lock, name)), lock)
     if not is_async and inspect.iscoroutinefunction(entry):
         raise FencingError("the lock is asynchronous: use `async with`")
@@ -123,7 +158,7 @@ async def acquire(name: str, lock: Any, is_async: bool) -> Acquisition:  # noqa:
         return await _enter(name, lock, is_async)
     result = await resolve(lock())
     if _is_lock_object(result):
-        check_mode(result, is_async)
+        check_usable(result, is_async)
         return await acquire(name, result, is_async)
     if callable(release := getattr(result, "release", result)):
         return _Releasable(result, release)
@@ -151,13 +186,11 @@ async def _enter(name: str, manager: Any, is_async: bool) -> Acquisition:  # noq
     return entered
 
 
-def not_acquired(name: str, lock: object = None) -> NotAcquired:
+def not_acquired(name: str, lock: object = None, message: str = "") -> NotAcquired:
     """With redis-py or valkey-py, the error is also the LockError that `with lock` raises."""
-    message = f"the lock of {name} is held by another worker"
-    for base in type(lock).__mro__:
-        package, _, module = base.__module__.partition(".")
-        if package in ("redis", "valkey") and module in ("lock", "asyncio.lock"):
-            return _lock_error(sys.modules[f"{package}.exceptions"].LockError, message, getattr(lock, "name", None))
+    message = message or f"the lock of {name} is held by another worker"
+    for package, _ in _REDIS.intersection(map(_name, type(lock).__mro__)):
+        return _lock_error(sys.modules[f"{package}.exceptions"].LockError, message, getattr(lock, "name", None))
     return NotAcquired(message)
 
 

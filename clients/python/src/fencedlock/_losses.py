@@ -4,7 +4,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from . import _claims, _sql
+from . import _claims, _postgres_sql
 from ._errors import LostOwnership
 
 
@@ -48,10 +48,14 @@ def refuse(*others: _claims.Scope) -> None:
                 if not (scope.is_lost or loss.has_happened) and loss.name == name and loss.key in (None, key):
                     scope.is_lost = loss.has_happened = True
             if scope.is_lost:
-                raise LostOwnership(f"a test made this hold of {name} lose ownership")
+                raise error(name)
+
+
+def error(name: str) -> LostOwnership:
+    return LostOwnership(f"a test made this hold of {name} lose ownership")
 
 
 def refuse_write(statement: Callable[[], str]) -> None:
     """Like `refuse`, if the statement writes."""
-    if _is_in_use and _claims.scopes.get() and _sql.is_write(statement()):
+    if _is_in_use and _claims.scopes.get() and _postgres_sql.parse(statement()).is_write:
         refuse()

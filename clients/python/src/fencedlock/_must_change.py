@@ -17,9 +17,13 @@ _logged: set[str] = set()
 test_transactions: list[Callable[[], bool]] = []
 
 
+def is_in_test() -> bool:
+    return any(is_open() for is_open in test_transactions)
+
+
 def report_transaction(error: FencingError) -> None:
     """For a transaction that spans several holds, where nothing is enforced. That of a test framework does not exist in production."""
-    if not any(is_open() for is_open in test_transactions):
+    if not is_in_test():
         report(error, is_enforced=False)
 
 

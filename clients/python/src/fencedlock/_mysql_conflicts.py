@@ -26,7 +26,7 @@ async def explain(error: BaseException, claims: str, execute: Callable[[str], ob
     try:
         for claim in claims.split("\n"):
             if key := _KEY_CLAIM.fullmatch(claim):
-                await resolve(execute(_sql.MYSQL_CALLS[_sql.EXTEND_KEY] % (_sql.mysql_literal(key["lock"]), _sql.mysql_literal(claim))))
+                await resolve(execute(_sql.MYSQL_EXTEND_KEY % (_sql.mysql_literal(key["lock"]), _sql.mysql_literal(claim))))
             elif marks_fresh:
                 await resolve(execute(_FAIL_IF_FRESH.format(_sql.mysql_literal(claim))))
             else:

@@ -27,12 +27,18 @@ _ENDS_CHECK = (
     f"{_must_change.PREFIX}this statement would end the transaction that checks the hold, as DDL, LOCK TABLES and COMMIT in the middle of the text do: "
     "run it outside the hold, and use the driver's transaction API"
 )
+_CALLS_PROCEDURE = (
+    f"{_must_change.PREFIX}a procedure may commit, which would end the transaction that checks the hold: "
+    "call it outside the hold, or pass allow_procedures=True if it never commits"
+)
 _HAS_RUN = "it has run a statement, so its snapshot may be older than the take"
 _TRANSACTION_CONTROL = re.compile(r"\s*((?P<begin>begin(?!\s+not\b)|start\s+transaction)|commit|(?P<rollback>rollback(?!(\s+work)?\s+to\b)))\b", re.IGNORECASE)
 _ROLLBACK_TO = re.compile(r"\brollback(\s+work)?\s+to\b", re.IGNORECASE)
 _TABLE_LOCKING = re.compile(r"\b(?P<un>un)?lock\s+tables?\b", re.IGNORECASE)
 _CHAIN = re.compile(r"\band\s+chain\b", re.IGNORECASE)
 _PLAIN_BEGIN = re.compile(r"\s*(begin(\s+work)?|start\s+transaction)[\s;]*", re.IGNORECASE)
+# SQLAlchemy sends these whenever it restores a connection's isolation level.
+_NEEDS_NO_CLAIM = re.compile(r"\s*(commit|set\s+session\s+transaction\s[\w\s,]+)[\s;]*", re.IGNORECASE)
 _WITHOUT_SNAPSHOT = re.compile(r"\s*(savepoint\s+[^\s;]+|set\s+[^\s(;=]+(\s+[^\s(;=]+)?\s*=\s*[^\s(;]+)[\s;]*", re.IGNORECASE)
 # A claim is fresh if the session has no snapshot that is older. The guard must check any other claim with a read, which starts the snapshot.
 _MARK_FRESH = ", @fencedlock_fresh_claim = {}"
@@ -94,6 +100,8 @@ class Session:
         # True if the server has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
         self._has_guard = False
         self._unguarded_for = ""
+        # The locks whose guards have answered for a forwarded claim.
+        self._guarded_locks: set[str] = set()
         # The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.
         self._tables_locked_under = ""
         self._results: _mysql_results.Results | None = None
@@ -120,7 +128,10 @@ class Session:
         self._check_before_commit()
         _raise_if_aborted(self._transaction.failure)
         isolation = None if self._transaction.has_begun else self._transaction.isolation
+        if not (self._transaction.has_run or self._transaction.has_begun):
+            self._review_foreign_claims()
         self._end(lambda: self._query("begin"))
+        self._use()
         self._transaction = _Transaction(has_begun=True, has_only_begun=True, isolation=isolation)
         self._transaction.begin_under(_claims.carry())
 
@@ -161,26 +172,22 @@ class Session:
             self._is_calling = False
         return next(iter(row.values() if isinstance(row, Mapping) else row))
 
-    def take_unless_crossed(self, parameters: Sequence[object], pairs: Sequence[str]) -> object:
-        """The equivalent of `_sql.TAKE_UNLESS_CROSSED`."""
+    def _checks_transactions(self, lock: object) -> bool | None:
+        """Whether an enforcing guard checks the lock's transactions. None if this user finds no guard at all."""
+        self._pin()
+        self._may_have_claim, self._transaction.entered_claims = True, ""
         try:
-            if not all(self.call("select get_lock(%s, 0)", [pair]) for pair in pairs):
-                return None
-            return self.call(_sql.MYSQL_CALLS[_sql.TAKE_CHECKED], parameters)
-        finally:
-            # It fails only with the connection, which releases them too.
-            with suppress(self._connection.Error):
-                self.call("do " + ", ".join("release_lock(%s)" for _ in pairs), pairs)
+            self._query(_sql.MYSQL_ENTER_WITHOUT_CONFLICT.format(_sql.mysql_literal(_sql.MYSQL_NOBODY.format(lock))))
+        except self._connection.DatabaseError as error:
+            if _sql.sqlstate(error) not in (_sql.NOT_OWNER, *_sql.NO_GUARD):
+                raise
+            return _sql.sqlstate(error) == _sql.NOT_OWNER or None
+        return False
 
     def may_skip_fence(self, parameters: Sequence[object]) -> bool:
-        self._pin()
         try:
-            self.call(_sql.MYSQL_ENTER.format(_sql.mysql_literal(_sql.MYSQL_NOBODY.format(*parameters))))
-        except self._connection.DatabaseError as error:
-            if _sql.sqlstate(error) == _sql.NOT_OWNER:
+            if self._checks_transactions(*parameters):
                 return False
-            if _sql.sqlstate(error) not in _sql.NO_GUARD:
-                raise
         finally:
             # It fails only with the connection.
             with suppress(self._connection.Error):
@@ -197,9 +204,12 @@ class Session:
         if not (control and control["rollback"]):
             self._check_before_commit() if control else self._check_after_call()
             _raise_if_aborted(self._transaction.failure)
-        _transactions.use(self, lambda session: session._transaction.has_run, lambda session: session._transaction.claims, lambda: self._is_write(text))
+        used = self._use()
         if unfenced := _claims.unfenced():
             self._review_unfenced(text, unfenced)
+            used.keep(unfenced if self._is_write(text) else ())
+        if not control:
+            self._review_foreign_claims()
         claims = self._claims_of_statement()
         kind = self._checked_kind(text, claims) if _sql.checked(claims) and self._is_guarded(claims) else None
         must_enter = kind not in (None, Kind.CONTROL, Kind.SETTING)
@@ -212,6 +222,7 @@ class Session:
         transaction = self._transaction
         if self._is_in_transaction():
             transaction.has_run, transaction.claims = True, _claims.union(transaction.claims, claims)
+            used.keep(scope for scope in (*_claims.active(), *self._scopes_of_transaction()) if scope.claim)
         if must_enter:
             self._enter(claims)
             self._mark_call(kind, claims)
@@ -219,7 +230,7 @@ class Session:
             if text.startswith(_sql.MYSQL_ASK_FRESH):
                 self._query(f"set @fencedlock_fresh_claim = {_sql.mysql_literal(_sql.checked(claims))}")
         # Repeated each time, because the driver may have reconnected.
-        elif claims or self._may_have_claim:
+        elif (claims or self._may_have_claim) and not _NEEDS_NO_CLAIM.fullmatch(text):
             self._send(claims)
         self._note(text, claims)
         if is_unbuffered:
@@ -229,6 +240,37 @@ class Session:
             self._note_control(text, is_begin=bool(control["begin"]))
         return result
 
+    def _use(self) -> _transactions.Transaction:
+        return _transactions.use(self, lambda session: session._transaction.has_run or session._transaction.has_begun, _transactions.Transaction)
+
+    def _review_foreign_claims(self) -> None:
+        """A forwarded claim needs its lock's guard. `enter` would ignore a truncated claim."""
+        for scope in _claims.active():
+            if scope.lock_and_key or self in scope.guarded:
+                continue
+            for claim in scope.claim.split("\n"):
+                if scope.needs_guard or not _sql.checked(claim):
+                    self._review_foreign_claim(claim, scope.needs_guard)
+            scope.guarded.add(self)
+
+    def _review_foreign_claim(self, claim: str, needs_guard: bool) -> None:
+        lock = claim.partition("=")[0]
+        checks_transactions = self._checks_transactions(lock)
+        if checks_transactions and not _sql.checked(claim):
+            self._abort(error := LostOwnership(f"transaction refused: it is not from the owner of lock {lock}, because its claim is incomplete"))
+            raise error
+        if needs_guard and not checks_transactions and not self._finds_guard(lock, claim):
+            raise _unfenced.no_guard(lock, is_mysql=True)
+
+    def _finds_guard(self, lock: str, claim: str) -> bool:
+        """For a guard that only observes, or has only triggers. It answers only outside a transaction, so an earlier answer counts inside one."""
+        if not (self._transaction.has_run or self._transaction.has_begun):
+            self._guarded_locks.discard(lock)
+            with suppress(self._connection.DatabaseError):
+                if self.call(_sql.MYSQL_CLAIM_STATE, [lock, f"{lock}=mode"]) not in ("unknown", "removed"):
+                    self._guarded_locks.add(lock)
+        return lock in self._guarded_locks or (not _sql.checked(claim) and bool(self.call(_sql.MYSQL_HAS_TRIGGERS, [lock])))
+
     def _is_write(self, text: str) -> bool:
         is_query = _mysql_sql.kind(text, self._has_backslash_escapes) in (Kind.QUERY, Kind.INDIRECT)
         return is_query and not _mysql_sql.is_read(text, self._has_backslash_escapes)
@@ -237,12 +279,18 @@ class Session:
         """With fencing off, reports what a guard would reject."""
         if _mysql_sql.kind(text, self._has_backslash_escapes) is Kind.COMMITS:
             _must_change.report(FencingError(_ENDS_CHECK), is_enforced=False)
+        if self._calls_procedure(text):
+            _must_change.report(FencingError(_CALLS_PROCEDURE), is_enforced=False)
 
         older = self._transaction.older_holds
         if older is not None and not older.issuperset(holds) and self._is_write(text):
             if self._keeps_snapshot():
                 _must_change.report(_sql.stale_snapshot(_HAS_RUN), is_enforced=False)
             older.update(holds)
+
+    def _calls_procedure(self, text: str) -> bool:
+        """False if a hold allows that."""
+        return not any(scope.allows_procedures for scope in _claims.active()) and _mysql_sql.calls_procedure(text, self._has_backslash_escapes)
 
     def _is_enforced(self, claims: str) -> bool:
         return _claims.is_enforced(claims, *self._scopes_of_transaction())
@@ -309,6 +357,7 @@ class Session:
     def _note_control(self, text: str, is_begin: bool) -> None:
         ended, is_chained = self._transaction, bool(_CHAIN.search(text))
         self._transaction = _Transaction()
+        self._use()
         if is_begin or is_chained:
             claims, is_plain = _claims.current(), is_chained or bool(_PLAIN_BEGIN.fullmatch(text))
             isolation = ended.isolation if is_chained or not ended.has_begun else None
@@ -359,6 +408,8 @@ class Session:
             if locking := _TABLE_LOCKING.search(text):
                 self._tables_locked_under = "" if locking["un"] else claims
             return None
+        if kind is Kind.INDIRECT and _sql.checked(_claims.current()) and self._calls_procedure(text):
+            _must_change.report(FencingError(_CALLS_PROCEDURE), self._is_enforced(claims))
         # After LOCK TABLES, `enter` would fail, and a transaction of the library would release the tables.
         if self._tables_locked_under == claims and not self._is_enforced(claims):
             return None
@@ -489,6 +540,7 @@ class Session:
 
     def _end(self, end: Callable[[], object]) -> None:
         self._drop_results()
+        _transactions.end(self)
         self._certain_in = None
         try:
             end()

@@ -28,6 +28,8 @@ _IMPLICIT_COMMIT = re.compile(
 )
 # MariaDB runs compound statements outside routines too.
 _INDIRECT = re.compile(r"(call|execute|begin not|if|case|loop|while|repeat|for|declare)\b", _FLAGS)
+# The guard's own procedures do not count. A compound statement may call one anywhere.
+_CALL = re.compile(r"(?<![\w.@$])call\b(?!\s+fencedlock\.)", _FLAGS)
 _NEXT_ISOLATION = re.compile(rf"{_START}set\s+transaction\b[^;]*\bisolation\s+level\s+(?P<level>\w+)", _FLAGS)
 
 
@@ -60,6 +62,10 @@ def kind(text: str, backslash_escapes: Callable[[], bool]) -> Kind:
 
 def is_read(text: str, backslash_escapes: Callable[[], bool]) -> bool:
     return not _WRITE.match(text) and _reads.is_read(_code(text, backslash_escapes()))
+
+
+def calls_procedure(text: str, backslash_escapes: Callable[[], bool]) -> bool:
+    return kind(text, backslash_escapes) is Kind.INDIRECT and bool(_CALL.search(_code(text, backslash_escapes())))
 
 
 def _code(text: str, backslash_escapes: bool) -> str:

@@ -1,201 +1,188 @@
-"""What the drivers for PostgreSQL have in common."""
+"""What the drivers for PostgreSQL have in common: which check must precede a statement or a commit."""
 
 import functools
-from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
 from typing import Any
-from weakref import WeakKeyDictionary
 
-from . import _claims, _losses, _sql, _transactions, _unfenced
+from . import _claims, _losses, _postgres_sql, _sql, _transactions, _unfenced
+from ._errors import FencingError
+from ._postgres_guards import Database, enter_function
+from ._postgres_sql import Statement
 
-# Runs a statement with parameters in the transaction of the application's. If `_sql.has_value`, it returns that value.
-Send = Callable[..., Coroutine[Any, Any, Any]]
-# What must follow the application's statement, unless that has ended or aborted the transaction.
-After = Callable[[], Coroutine[Any, Any, object]]
+DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API"
 
 
-@dataclass
-class _Record:
-    """What a connection's last statement in a hold has left in its transaction. Only the server knows whether that transaction has ended."""
-
+@dataclass(eq=False)
+class _Transaction(_transactions.Transaction):
+    # All claims that it has used, other than for reads that were not checked.
     claims: str = ""
-    # The checked claims that a transaction has entered, and the time at which it began. A rollback to a savepoint makes the server forget them.
-    entered: str = ""
-    began_at: str = ""
-    # True if the database has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
-    has_guard: bool = False
-    unguarded_for: str = ""
-    # The locks' own functions that this connection has found in its database.
-    functions: set[str] = field(default_factory=set)
-    # The holds in which the transaction has only begun or read. Its first write or its commit checks those that have not ended cleanly.
+    # The value of its setting, and the claims that it has entered. A rollback to a savepoint makes the server forget both.
+    sent: str = ""
+    entered: set[str] = field(default_factory=set)
+    # The holds in which it has only begun or read. Its first write or its commit checks those that have not ended cleanly.
     read_in: list[_claims.Scope] = field(default_factory=list)
-    # True if the driver or framework calls `check_of_reads` before each commit.
-    sees_commits: bool = False
+    # The claims of those reads that have a guard in this database.
+    read_under: set[str] = field(default_factory=set)
 
-    def forget_transaction(self) -> None:
-        self.claims, self.entered, self.read_in = "", "", []
-
-
-_records: WeakKeyDictionary[Any, _Record] = WeakKeyDictionary()
+    def check_before_commit(self) -> str:
+        """Deferred triggers need all claims."""
+        unchecked = [line for scope in _claims.unfinished(self.read_in) for line in scope.claim.split("\n") if line in self.read_under - self.entered]
+        return _check(_claims.union(self.claims, *unchecked), unchecked) if unchecked or self.sent != self.claims else ""
 
 
 @dataclass(frozen=True)
-class Plan:
-    """What to run around a statement, in the same transaction.
+class Session:
+    """What a driver knows of its connection before a statement."""
 
-    The statement carries the claims of its own holds, those of the transaction's holds that have not ended, and all of the transaction's checked claims.
-    Afterwards the transaction has all claims that it has used, for deferred triggers and a late flush.
+    database: Callable[[Any], Database]
+    is_in_transaction: Callable[[Any], bool]
+    # True if the next statement is a transaction of its own, or may be.
+    autocommits: Callable[[Any], bool]
+    # A failed transaction accepts only a rollback.
+    has_failed: Callable[[Any], bool] = lambda _: False
+    # True if the driver calls `end` for each commit and rollback. Otherwise every statement is checked, with all claims.
+    sees_endings: Callable[[Any], bool] = lambda _: True
+
+    def begin(self, connection: object, keeps_claims: bool = False) -> None:
+        """Runs before the driver's BEGIN. With `keeps_claims`, the transaction has the current claims, whichever context sends its statements."""
+        if self.is_in_transaction(connection):
+            return
+        transaction = _transactions.use(connection, self.is_in_transaction, _Transaction)
+        if keeps_claims and _claims.defer_reads():
+            transaction.read_in = _claims.active()
+        elif keeps_claims:
+            transaction.claims = _claims.current()
+
+    def undo_check(self, connection: object) -> None:
+        """Runs before the driver's rollback to a savepoint."""
+        transaction = _transactions.use(connection, self.is_in_transaction, _Transaction)
+        transaction.sent, transaction.entered = "", set()
+
+    def end(self, connection: object) -> str:
+        """Runs before the driver's commit or rollback. Returns the statement that must precede a commit, or the empty string."""
+        transaction = _transactions.end(connection)
+        is_open = self.is_in_transaction(connection) and not self.has_failed(connection)
+        return transaction.check_before_commit() if is_open and isinstance(transaction, _Transaction) else ""
+
+    def plan(self, connection: object, text: Callable[[], str]) -> "Plan | None":
+        """Runs before each statement. Returns None if no hold concerns it."""
+        _losses.refuse_write(text)
+        transaction = _transactions.use(connection, self.is_in_transaction, _Transaction)
+        # Once the transaction has the claims of its reads, it keeps them by itself.
+        begun_in = (*_transactions.begun_in(connection), *([] if transaction.claims else _claims.unfinished(transaction.read_in)))
+        own = _claims.current(*begun_in)
+        if not (own or transaction.claims or _claims.unfenced()):
+            return None
+
+        statement = _postgres_sql.parse(text())
+        if statement.controls_transaction if own else statement.escapes_check and _sql.checked(transaction.claims):
+            raise FencingError(DROPS_CLAIM)
+        return None if own and statement.is_maintenance else Plan(self, transaction, statement, own, begun_in)
+
+
+class Plan:
+    """One statement. The driver sends `check()` before it in the same transaction, and both inside `running()`.
+
+    In a hold, the statement carries the claims of its own holds, those of the transaction's holds that have not ended, and all of the transaction's checked
+    claims. Outside, it carries all claims that the transaction has used.
     """
 
-    record: _Record
-    # Empty outside a hold.
-    claims: str
-    begun_in: tuple[_claims.Scope, ...] = ()
-    # The query for the transaction's claims, if it may have those of another hold.
-    read: str | None = None
-    # True for a statement such as SAVEPOINT. It gets all claims, so that a rollback to it loses none. It writes nothing, and `enter` would take the snapshot.
-    is_setting: bool = False
-    # True if the check must follow the statement.
-    is_late: bool = False
-    # True if the statement only reads, in a transaction that has not written under a claim.
-    is_deferred: bool = False
+    def __init__(self, session: Session, transaction: _Transaction, statement: Statement, own: str, begun_in: Iterable[_claims.Scope]) -> None:
+        connection = transaction.connection()
+        self.statement, self.autocommits = statement, session.autocommits(connection)
+        self._session, self._connection, self._transaction, self._begun_in = session, connection, transaction, tuple(begun_in)
+        self._scopes, self._database = [*_claims.active(), *self._begun_in], session.database(connection)
+        self._knows_transaction = session.sees_endings(connection) and not self.autocommits
 
-    async def before(self, send: Send) -> After | None:
-        """Sends the claims. They are repeated for each statement, because a rollback to a savepoint undoes them."""
-        if self.is_late:
-            return functools.partial(replace(self, is_late=False).before, send)
-        if self.is_deferred and (self.is_setting or await self._has_guard(send, self.claims)):
-            self.record.read_in = _claims.unfinished((*self.record.read_in, *_claims.active(), *self.begun_in))
-            _claims.carry(*self.begun_in)
-            return None
+        earlier = transaction.claims
+        self._all_claims = self._claims = _claims.union(own, earlier)
+        if own and earlier not in ("", own) and self._knows_transaction:
+            self._claims = _claims.union(own, _claims.still_held(earlier), _sql.checked(earlier))
+        self._is_deferred = self._knows_transaction and not earlier and _claims.defer_reads(*self._begun_in) and statement.is_read
+        self._guarded: list[str] = []
+        self._sent: str | None = None
 
-        earlier = await self._earlier_claims(send)
-        own = _claims.union(self.claims, _claims.still_held(earlier), _sql.checked(earlier)) if self.claims else earlier
-        claims = self.record.claims = _claims.union(own, earlier)
-        if self.is_setting or not _sql.checked(own):
-            if not self.claims:
-                return None
-            await send(_sql.set_claim(claims if self.is_setting else own))
-        elif await self._has_guard(send, own):
-            self.record.began_at = await self._enter(send, own)
-            self.record.entered = _sql.checked(own)
+    async def check(self) -> str:
+        """The statement that sets and checks the claims, or the empty string if the transaction has them already."""
+        statement, transaction = self.statement, self._transaction
+        if not self._claims or self._session.has_failed(self._connection):
+            return ""
+        if not statement.has_query:
+            return self._check_without_query()
+
+        self._guarded = await self._find_guards()
+        if self._is_deferred:
+            return ""
+        self._sent = self._claims
+        unchecked = [claim for claim in self._guarded if not (self._knows_transaction and claim in transaction.entered)]
+        if not unchecked and self._knows_transaction and transaction.sent == self._claims:
+            return ""
+        # Unlike set_config, SET LOCAL takes no snapshot.
+        if statement.precedes_snapshot and not unchecked:
+            return f"set local fencedlock.claim = {_sql.literal(self._claims)}"
+        return _check(self._claims, unchecked)
+
+    def _check_without_query(self) -> str:
+        if self.statement.completes_writes and self._session.is_in_transaction(self._connection):
+            return self._transaction.check_before_commit()
+        return ""
+
+    async def _find_guards(self) -> list[str]:
+        """A claim from elsewhere is put to its lock's guard even if it does not ask for that, because it may be truncated."""
+        for scope in self._scopes:
+            if scope.needs_guard:
+                await self._database.require_guard(scope)
+
+        checked = _sql.checked(self._claims)
+        foreign = (scope.claim for scope in (*self._scopes, *self._transaction.scopes) if scope.lock_and_key is None)
+        # The question takes the snapshot.
+        may_ask = bool(checked) or self.autocommits or not self.statement.precedes_snapshot
+        guarded = await self._database.guarded(list(filter(None, _claims.union(checked, *foreign).split("\n"))), may_ask)
+
+        if checked and not guarded:
+            _unfenced.warn_of_missing_guard()
         else:
-            await send(_sql.set_claim(claims))
-            return None
-        _claims.carry(*self.begun_in)
-        return None if self.is_setting or claims == own else functools.partial(send, _sql.set_claim(claims))
+            _claims.carry(*self._begun_in)
+        return guarded
 
-    async def _enter(self, send: Send, claims: str) -> str:
-        """Returns the time at which the transaction began. Only `enter` accepts several claims, and ignores a lock that has no guard here."""
-        if "\n" in claims:
-            return str(await send(_sql.ENTER, claims))
-
-        function = _sql.enter_function(claims.partition("=")[0])
-        if function not in self.record.functions:
-            began_at, _, is_found = str(await send(_sql.ENTER_AND_FIND.format(function), claims)).partition(" ")
-            if is_found == "true":
-                self.record.functions.add(function)
-            return began_at
-
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        has_succeeded = False
         try:
-            return str(await send(_sql.ENTER_DIRECTLY.format(function), claims))
+            yield
+            has_succeeded = True
         except Exception as error:
             if _sql.sqlstate(error) in _sql.NO_GUARD:
-                self.record.functions.discard(function)
+                self._database.forget()
             raise
+        finally:
+            if has_succeeded and self.statement.is_ending:
+                _transactions.end(self._connection)
+            elif self._session.is_in_transaction(self._connection):
+                # The driver may have begun it only with the statement.
+                self._record(_transactions.use(self._connection, self._session.is_in_transaction, _Transaction), has_succeeded)
 
-    async def _earlier_claims(self, send: Send) -> str:
-        if not self.read:
-            return ""
-        if self.read == _sql.SHOW_CLAIM:
-            await send(_sql.DEFINE_CLAIM)
-            return str(await send(self.read))
-        began_at, _, claims = (await send(self.read)).partition(" ")
-        if began_at != self.record.began_at:
-            self.record.entered = ""
-        return _claims.union(claims, self.record.entered)
+    def _record(self, transaction: _Transaction, has_succeeded: bool) -> None:
+        if self._is_deferred:
+            transaction.read_in = _claims.unfinished((*transaction.read_in, *self._scopes))
+            transaction.read_under.update(self._guarded)
+            return
 
-    async def _has_guard(self, send: Send, claims: str) -> bool:
-        record = self.record
-        if not record.has_guard and record.unguarded_for != claims:
-            record.has_guard = await send(_sql.HAS_ENTER)
-            if not record.has_guard:
-                record.unguarded_for = claims
-                _unfenced.warn_of_missing_guard()
-        return record.has_guard
-
-
-def _claims_of(connection: object) -> str:
-    record = _records.get(connection)
-    return f"{record.claims}\n{record.entered}" if record else ""
+        transaction.claims = self._all_claims
+        transaction.keep(scope for scope in self._scopes if scope.claim or not self.statement.is_read)
+        if self.statement.may_undo_check or not has_succeeded:
+            transaction.sent, transaction.entered = "", set()
+        elif self._sent is not None:
+            transaction.sent = self._sent
+            transaction.entered.update(self._guarded)
 
 
-def watch_commits(connection: Any, sees_commits: bool = True) -> None:  # noqa: ANN401
-    """Declares whether each commit of a connection is preceded by `check_of_reads`. Otherwise a read is checked like a write."""
-    record = _records.get(connection) or _records.setdefault(connection, _Record())
-    record.sees_commits = sees_commits
-
-
-def check_of_reads(connection: Any) -> str | None:  # noqa: ANN401
-    """Call it when a transaction ends. Returns the statement that must precede its commit, if it has read in a hold without being checked."""
-    _transactions.forget_writes(connection)
-    record = _records.get(connection)
-    if not record:
-        return None
-    used, entered, unchecked = record.claims, record.entered, _claims.unfinished(record.read_in)
-    record.forget_transaction()
-
-    claims = _claims.union(*(scope.claim for scope in unchecked))
-    if not record.has_guard or _claims.includes(entered, claims):
-        return None
-    return f"select fencedlock.enter({_sql.literal(_claims.union(used, claims))})"
-
-
-def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Callable[[Any], bool], autocommits: Callable[[Any], bool]) -> Plan | None:  # noqa: ANN401
-    """Runs before each statement. Returns None if that is to be sent unchanged."""
-    _losses.refuse_write(statement)
-    _transactions.use(connection, is_in_transaction, _claims_of, lambda: not _sql.is_read(statement()))
-    record = _records.get(connection)
-    if record and (record.claims or record.entered or record.read_in) and not is_in_transaction(connection):
-        record.forget_transaction()
-
-    # Once the transaction has these claims, it keeps them by itself.
-    read_in = _claims.unfinished(record.read_in) if record and not record.claims else []
-    begun_in = (*_transactions.begun_in(connection), *read_in)
-    if not (claims := _claims.current(*begun_in)):
-        # Triggers find the transaction's claims themselves.
-        if record and (record.entered or _sql.checked(record.claims)) and (moment := _sql.check_after_hold(statement())):
-            return Plan(record, "", read=_sql.READ_TRANSACTION, is_late=moment is _sql.Moment.AFTER)
-        return None
-    if not _sql.needs_claim(text := statement()):
-        return None
-    record = record or _records.setdefault(connection, _Record())
-    rest = _sql.after_setting(text)
-    # READ_TRANSACTION takes a snapshot, which SET TRANSACTION and LOCK must precede. So does `enter`, which the statements after them need.
-    read = _sql.READ_TRANSACTION if rest is None or (rest and _sql.checked(claims)) else _sql.SHOW_CLAIM
-    may_defer = record.sees_commits and not (record.claims or record.entered or autocommits(connection)) and _claims.defer_reads(*begun_in)
-    return Plan(
-        record,
-        claims,
-        begun_in,
-        None if _claims.includes(claims, _claims_of(connection)) else read,
-        is_setting=rest == "",
-        is_deferred=may_defer and _sql.is_read(text),
-    )
-
-
-def after_begin(connection: Any) -> str | None:  # noqa: ANN401
-    """For a driver that shows its BEGIN: the statement that gives the new transaction the current claims."""
-    _transactions.forget_writes(connection)
-    if not (claims := _claims.carry()):
-        return None
-    record = _records.setdefault(connection, _Record())
-    if _claims.defer_reads():
-        record.forget_transaction()
-        record.read_in = _claims.active()
-        return None
-    record.claims = claims
-    return _sql.set_claim(claims)
+def _check(claims: str, unchecked: Iterable[str]) -> str:
+    """It contains no percent sign."""
+    calls = (f', fencedlock."{enter_function(claim)}"({_sql.literal(claim)}, false)' for claim in unchecked)
+    return f"select pg_catalog.set_config('fencedlock.claim', {_sql.literal(claims)}, true){''.join(calls)}"
 
 
 @functools.cache

@@ -1,34 +1,21 @@
-"""The statements and SQLSTATEs of PostgreSQL, in whose terms the protocol is written, and MySQL's equivalents."""
+"""The guard's statements and errors. MySQL's errors are given the SQLSTATEs of PostgreSQL."""
 
-import enum
 import functools
 import hashlib
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from . import _must_change, _reads
-from ._errors import FencingError, LostOwnership, StaleSnapshot
+from . import _must_change
+from ._errors import LostOwnership, StaleSnapshot
 
 READ_COMMITTED = "set transaction isolation level read committed"
-# The time at which a transaction began tells it from the connection's others, also after a rollback to a savepoint.
-READ_TRANSACTION = "select extract(epoch from now()) || ' ' || coalesce(current_setting('fencedlock.claim', true), '')"
-ENTER = "select extract(epoch from now())::text from fencedlock.enter(%s)"
-# These two take the name of a lock's own function, which `enter` would have to find. The first also tells whether the database has it.
-ENTER_AND_FIND = "select extract(epoch from now()) || ' ' || (to_regprocedure('{}(text,boolean)') is not null) from fencedlock.enter(%s)"
-ENTER_DIRECTLY = "select extract(epoch from now())::text, {}(set_config('fencedlock.claim', %s, true), false)"
-HAS_ENTER = """select exists (select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace
- where n.nspname = 'fencedlock' and p.proname in ('enter', 'take_checked'))"""
-# Unlike READ_TRANSACTION, these take no snapshot. SHOW fails on a server connection that has never had the setting, so DEFINE_CLAIM must precede it.
-DEFINE_CLAIM = "savepoint fencedlock; set local fencedlock.claim = ''; rollback to fencedlock; release fencedlock"
-SHOW_CLAIM = "show fencedlock.claim"
-TICKET = "select fencedlock.ticket(%s)"
-TAKE_CHECKED = "select fencedlock.take_checked(%s, %s, %s)"
-# Returns null if another take has one of the named locks.
-TAKE_UNLESS_CROSSED = """select (select fencedlock.take_checked(%s, %s, %s)
-  where (select bool_and(pg_try_advisory_xact_lock(hashtextextended(pair, 0))) from unnest(string_to_array(%s, ',')) pair))"""
+# These take the name of the lock's own function.
+TICKET = 'select fencedlock."{}"()'
+BEGIN_HOLD = 'select fencedlock."{}"(%s::text, %s::bigint, %s::boolean, %s::boolean, %s::text)'
+END_HOLD = 'select fencedlock."{}"(%s::text, %s::boolean)'
 EXTEND_KEY = "select fencedlock.extend_key(%s, %s)"
-# A guard that does not know the setting extends the key instead, and refuses a lost claim.
+# With this setting, the function extends nothing, and answers in the setting.
 CLAIM_STATE = """with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (select fencedlock.extend_key(%s, %s) from asked)
 select current_setting('fencedlock.claim_state') from answered"""
 FLOOR = "select fencedlock.floor(%s)"
@@ -54,12 +41,11 @@ NO_GUARD = ("3F000", "42883")
 TOO_MANY_ROWS = "21000"
 
 MYSQL_CLEAR_CLAIM = "set @fencedlock_claim = null"
-MYSQL_CALLS = {
-    TICKET: "call fencedlock.ticket(%s)",
-    TAKE_CHECKED: "call fencedlock.take_checked(%s, %s, %s)",
-    EXTEND_KEY: "call fencedlock.extend_key(%s, %s)",
-    CLAIM_STATE: "call fencedlock.claim_state(%s, %s)",
-}
+MYSQL_TICKET = "call fencedlock.ticket(%s)"
+MYSQL_BEGIN_HOLD = "call fencedlock.begin_hold(%s, %s, %s, %s, %s)"
+MYSQL_END_HOLD = "call fencedlock.end_hold(%s, %s, %s)"
+MYSQL_EXTEND_KEY = "call fencedlock.extend_key(%s, %s)"
+MYSQL_CLAIM_STATE = "call fencedlock.claim_state(%s, %s)"
 MYSQL_ENTER = "call fencedlock.enter({})"
 # For a caller that examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced.
 MYSQL_ENTER_WITHOUT_CONFLICT = "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ " + MYSQL_ENTER
@@ -69,6 +55,9 @@ MYSQL_IS_FRESH = f"locate(concat(x'0a', {{}}, x'0a'), concat(x'0a', {MYSQL_FRESH
 # The start of the statement with which `check` asks whether its claims are fresh.
 MYSQL_ASK_FRESH = "set @fencedlock_savepoints"
 MYSQL_MAY_TAKE = "select count(*) > 0 from information_schema.routines where routine_schema = 'fencedlock' and routine_name = 'take_checked'"
+# It needs the TRIGGER privilege.
+MYSQL_HAS_TRIGGERS = """select count(*) > 0 from information_schema.triggers
+ where left(trigger_name, 11) = 'fencedlock_' and locate(cast(concat(%s, '=') as binary), cast(action_statement as binary)) > 0"""
 MYSQL_ISOLATION = "select /*M! @@session.tx_isolation */ /*!80000 @@session.transaction_isolation */"
 # An enforcing guard with checked transactions refuses this claim of its lock, and does not count that.
 MYSQL_NOBODY = "{}=0@0-0000000000000000-checked"
@@ -99,55 +88,11 @@ _STALE_SNAPSHOT = "snapshot is older"
 # The holder of a Lease may end with the suffix too, so the whole format of a key's claim must match.
 _CHECKED_CLAIM = re.compile(r"[^=]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})-checked")
 
-_BLANK = r"(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*+"
-_TRANSACTION_CONTROL = re.compile(
-    rf"^{_BLANK}(begin|start|end)\b|(^|;){_BLANK}((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)",
-    re.IGNORECASE,
-)
-_MAINTENANCE = re.compile(rf"{_BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*", re.IGNORECASE)
-_DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API"
-_WITHOUT_SNAPSHOT = re.compile(r"\s*(set|lock|savepoint|release|show)\b[^;]*;?\s*(?P<rest>.*)", re.IGNORECASE | re.DOTALL)
-# These four are for statements in lower case with single spaces.
-_BEFORE_SNAPSHOT = re.compile(r"(begin|start|lock)\b|(re)?set (local |session )?transaction")
-_ENDING = re.compile(r"(commit|end|abort|rollback|prepare transaction)\b")
-_SETTING = re.compile(r"(set|reset|savepoint|release|show)\b")
-_ROLLBACK_TO = re.compile(r"rollback( work| transaction)? to\b ?(savepoint\b ?)?(?P<name>.*)")
-_END_IN_THE_MIDDLE = re.compile(r"(^|;)\s*(end|prepare\s+transaction)\b[^;]*;\s*\S", re.IGNORECASE)
-# The END of such a function's body looks like a statement.
-_ATOMIC_BODY = re.compile(r"\bbegin\s+atomic\s++(.*?;\s*+)??end\b", re.IGNORECASE | re.DOTALL)
-_WRITE = re.compile(r"(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s", re.IGNORECASE)
-
-_NOT_IN_NAME = r"(?<![0-9A-Za-z_$\x80-\U0010ffff])"
-_QUOTE_START = re.compile(rf"""--|/\*|['"]|{_NOT_IN_NAME}(?:[eE]'|\$(?:[A-Za-z_\x80-\U0010ffff][0-9A-Za-z_\x80-\U0010ffff]*+)?\$)""")
-_QUOTE_REST = {
-    "--": re.compile(r"[^\n\r]*"),
-    '"': re.compile(r'[^"]*+"'),
-    # Whether a backslash escapes the quote depends on standard_conforming_strings.
-    "'": re.compile(r"[^']*+(?<!\\)'"),
-    "e'": re.compile(r"(?:[^'\\]++|\\.|'')*+'", re.DOTALL),
-}
-_COMMENT_MARK = re.compile(r"/\*|\*/")
-
-
-class Moment(enum.Enum):
-    """When a transaction is checked, relative to a statement."""
-
-    BEFORE = enum.auto()
-    AFTER = enum.auto()
-
-
-def has_value(statement: str) -> bool:
-    """For the statements that precede the application's."""
-    return statement.startswith(("select ", "show "))
-
-
-def finds_function(statement: str) -> bool:
-    return statement.startswith(ENTER_AND_FIND.partition("{}")[0])
-
 
 @functools.lru_cache(maxsize=256)
-def enter_function(lock: str) -> str:
-    return f'fencedlock."lock:{hashlib.sha256(lock.encode()).hexdigest()[:16]}:enter"'
+def function_name(lock: str, operation: str) -> str:
+    """The name of one of a lock's own functions in the schema fencedlock."""
+    return f"lock:{hashlib.sha256(lock.encode()).hexdigest()[:16]}:{operation}"
 
 
 def checked(claims: str) -> str:
@@ -160,86 +105,8 @@ def literal(claims: str) -> str:
     return f"E'{escaped}'"
 
 
-def set_claim(claims: str) -> str:
-    """Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters."""
-    return f"set local fencedlock.claim = {literal(claims)}"
-
-
 def mysql_literal(claims: str) -> str:
     return f"x'{claims.encode().hex()}'" if claims else "null"
-
-
-def _end_of_quote(sql: str, opening: re.Match[str]) -> int | None:
-    """The position after a literal, quoted name or comment. None if it has no certain end."""
-    if opening[0] == "/*":
-        depth = 1
-        for mark in _COMMENT_MARK.finditer(sql, opening.end()):
-            depth += 1 if mark[0] == "/*" else -1
-            if depth == 0:
-                return mark.end()
-        return None
-    if opening[0].startswith("$"):
-        closing = sql.find(opening[0], opening.end())
-        return None if closing < 0 else closing + len(opening[0])
-    rest = _QUOTE_REST[opening[0].lower()].match(sql, opening.end())
-    return rest.end() if rest else None
-
-
-def _code(sql: str) -> str:
-    """Empties literals and quoted names, and removes comments. From one without a certain end, everything counts as code."""
-    parts, position = [], 0
-    while (opening := _QUOTE_START.search(sql, position)) and (end := _end_of_quote(sql, opening)):
-        parts += [sql[position : opening.start()], " " if opening[0] in ("--", "/*") else "''"]
-        position = end
-    return "".join(parts) + sql[position:]
-
-
-def needs_claim(statement: str) -> bool:
-    """False for maintenance, which writes no rows and may be unable to run in a transaction. Refuses a statement that would drop the claim."""
-    code = _code(statement)
-    if _TRANSACTION_CONTROL.search(code) or _END_IN_THE_MIDDLE.search(_ATOMIC_BODY.sub("", code)):
-        raise FencingError(_DROPS_CLAIM)
-    return not _MAINTENANCE.fullmatch(code)
-
-
-def repeated(statement: str) -> str:
-    """The text that stands for `executemany`, where a statement's end precedes its next start."""
-    return f"{statement}\n;{statement}" if ";" in statement else statement
-
-
-def after_setting(statement: str) -> str | None:
-    """None, unless the text begins with a statement such as SET or LOCK, which may have to precede every query. Then the statements after that one."""
-    match = _WITHOUT_SNAPSHOT.match(_code(statement))
-    return match["rest"] if match else None
-
-
-def check_after_hold(statement: str) -> Moment | None:
-    """None if the text runs no query in the open transaction. Refuses text that continues after it may have undone the check.
-
-    The check takes the snapshot, which LOCK and SET TRANSACTION must precede. It may follow them and their writes, unless the text also commits:
-    a claim that is current then has been so all the time. Nor may it follow a savepoint after a write,
-    because a rollback to that would undo only the refusal.
-    """
-    parts = [" ".join(words) for part in _code(statement).lower().split(";") if (words := part.split())]
-    for index, part in enumerate(parts[:-1]):
-        if (rollback := _ROLLBACK_TO.match(part)) and f"savepoint {rollback['name']}" not in parts[:index]:
-            raise FencingError(_DROPS_CLAIM)
-    parts = [part for part in parts if not _ROLLBACK_TO.match(part)]
-    end = next((index for index, part in enumerate(parts) if _ENDING.match(part)), len(parts))
-    query = next((index for index, part in enumerate(parts[:end]) if not (_SETTING.match(part) or _BEFORE_SNAPSHOT.match(part))), None)
-    if query is None:
-        return None
-    may_keep_writes = end < len(parts) or any(part.startswith("savepoint") for part in parts[query:])
-    return Moment.AFTER if not may_keep_writes and any(map(_BEFORE_SNAPSHOT.match, parts[:query])) else Moment.BEFORE
-
-
-def is_read(statement: str) -> bool:
-    return _reads.is_read(_code(statement))
-
-
-def is_write(statement: str) -> bool:
-    """A guess from the text, for simulated losses only."""
-    return bool(_WRITE.search(_code(statement)))
 
 
 def sqlstate(error: BaseException | None) -> str | None:
@@ -286,9 +153,18 @@ def stale_snapshot(detail: str) -> StaleSnapshot:
     return StaleSnapshot(f"{_must_change.PREFIX}the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: {detail}")
 
 
-def raise_if_refused(error: BaseException | None) -> None:
-    if error is not None and not isinstance(error, LostOwnership) and sqlstate(error) == NOT_OWNER:
-        raise lost_ownership(error) from error
+def as_refusal(error: BaseException) -> BaseException:
+    """LostOwnership for a driver's error that is a refusal. Any other error is returned as it is."""
+    if isinstance(error, LostOwnership) or sqlstate(error) != NOT_OWNER:
+        return error
+    refusal = lost_ownership(error)
+    refusal.__cause__ = error
+    return refusal
+
+
+def raise_if_refused(error: BaseException) -> None:
+    if (refusal := as_refusal(error)) is not error:
+        raise refusal from error
 
 
 @contextmanager

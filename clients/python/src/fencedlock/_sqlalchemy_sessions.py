@@ -3,19 +3,19 @@
 from collections.abc import Sequence
 from contextlib import ExitStack
 from contextvars import ContextVar
-from weakref import WeakKeyDictionary, WeakSet, ref
+from weakref import WeakKeyDictionary, ref
 
-from sqlalchemy import Connection, Dialect, Engine, event
+from sqlalchemy import Connection, Engine, event
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin
-from sqlalchemy.pool import ConnectionPoolEntry
+from sqlalchemy.pool import ConnectionPoolEntry, Pool
 from sqlalchemy.util import greenlet_spawn
 
 from . import _claims, _transactions
 
 _Scopes = tuple[_claims.Scope, ...]
 
-# Each fenced engine shares its dialect only with the engines of its `execution_options`.
-_fenced: WeakSet[Dialect] = WeakSet()
+# The library's module for each driver that it supports, by the name that SQLAlchemy gives the driver.
+MODULES = {"psycopg": "psycopg", "psycopg2": "psycopg2", "asyncpg": "asyncpg", "mysqldb": "mysql", "pymysql": "mysql"}
 # The holds in which a session's transaction began, and those in which it got the changes that it has not flushed yet.
 _begun_in: WeakKeyDictionary[Session, _Scopes] = WeakKeyDictionary()
 _changed_in: WeakKeyDictionary[Session, _Scopes] = WeakKeyDictionary()
@@ -24,10 +24,9 @@ _flushes: WeakKeyDictionary[SessionTransaction, ExitStack] = WeakKeyDictionary()
 _open: ContextVar[tuple[tuple[int, ref[SessionTransaction]], ...]] = ContextVar("fencedlock.transactions", default=())
 
 
-def install(engine: Engine) -> None:
-    _fenced.add(engine.dialect)
-    event.listen(engine, "begin", lambda connection: _begin(connection, _claims.scopes.get()))
-    event.listen(engine, "checkin", _after_checkin)
+def install() -> None:
+    event.listen(Engine, "begin", lambda connection: _begin(connection, _claims.scopes.get()))
+    event.listen(Pool, "checkin", _after_checkin)
 
 
 def _after_checkin(connection: object, entry: ConnectionPoolEntry) -> None:
@@ -36,7 +35,7 @@ def _after_checkin(connection: object, entry: ConnectionPoolEntry) -> None:
 
 
 def _begin(connection: Connection, scopes: _Scopes) -> None:
-    if connection.dialect in _fenced and not connection.invalidated:
+    if connection.dialect.driver in MODULES and not connection.invalidated:
         _transactions.begin(connection.connection.driver_connection, scopes)
 
 
@@ -57,7 +56,6 @@ def _keep(session: Session, *scopes: _claims.Scope) -> None:
 @event.listens_for(Session, "after_attach")
 def _after_attach(session: Session, _instance: object) -> None:
     """A session may send nothing for a new object until it commits."""
-    _transactions.use(session, Session.in_transaction)
     _keep(session, *_claims.active())
 
 
@@ -69,7 +67,7 @@ def _after_hold(scope: _claims.Scope) -> None:
         elif scope.claim:
             _keep(session, scope)
         else:
-            _transactions.note_unfenced_changes(session, Session.in_transaction, scope)
+            _transactions.use(session, Session.in_transaction, _transactions.Transaction).keep([scope])
 
 
 async def _lock_keys_of_changes(scopes: Sequence[_claims.Scope], is_async: bool) -> None:
@@ -79,9 +77,9 @@ async def _lock_keys_of_changes(scopes: Sequence[_claims.Scope], is_async: bool)
             continue
         for kind in {type(instance) for instance in (*session.new, *session.dirty, *session.deleted)}:
             dialect = session.get_bind(kind).dialect
-            if dialect in _fenced and not dialect.is_async:
+            if dialect.driver in MODULES and not dialect.is_async:
                 _check(session, kind, scopes)
-            elif dialect in _fenced and is_async:
+            elif dialect.driver in MODULES and is_async:
                 await greenlet_spawn(_check, session, kind, scopes)
 
 
@@ -118,6 +116,6 @@ def _after_transaction_end(session: Session, transaction: SessionTransaction) ->
         stack.close()
     if transaction.parent is None:
         _begun_in.pop(session, None)
-        _transactions.forget_writes(session)
+        _transactions.end(session)
     if session in _changed_in and (transaction.parent is None or not _has_changes(session)):
         del _changed_in[session]

@@ -2,11 +2,10 @@
 
 import logging
 import threading
-from collections.abc import Sequence
 
 from . import _claims, _losses, _setting, _sql
+from ._connections import Query
 from ._errors import FencingError
-from ._fences import Query
 
 # The first warning acquires it, and nothing releases it.
 _has_warned = threading.Lock()
@@ -16,7 +15,7 @@ _has_warned_of_procedure = threading.Lock()
 def other_database(name: str) -> Query:
     """A database such as SQLite has no guard, so it works with fencing off."""
 
-    def query(statement: str, _parameters: Sequence[object]) -> bool:
+    def query(statement: str, *_: object) -> bool:
         if statement != _sql.MAY_SKIP_FENCE:
             raise FencingError(f"{name} cannot be fenced: use PostgreSQL, MySQL or MariaDB. {_setting.HINT}")
         return True
@@ -27,10 +26,15 @@ def other_database(name: str) -> Query:
 def other_driver(problem: str) -> Query:
     """The database may have a guard, so fencing cannot be switched off either."""
 
-    def query(_statement: str, _parameters: Sequence[object]) -> None:
+    def query(_statement: str, *_: object) -> None:
         raise FencingError(problem)
 
     return query
+
+
+def no_guard(name: str, is_mysql: bool) -> FencingError:
+    install = "apply its WriteBoundary, and give this user EXECUTE on fencedlock.*" if is_mysql else "install it with fences.install() or a migration"
+    return FencingError(f"this database has no guard for {name}, or an outdated one: {install}. {_setting.HINT}")
 
 
 def warn_of_missing_guard() -> None:

@@ -7,86 +7,84 @@
 # The driver has no type annotations, and the overrides pass their arguments on unchanged.
 # ruff: noqa: ANN401
 
-import asyncio
-import dataclasses
 import functools
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext, suppress
 from typing import Any
 
 import asyncpg
 from asyncpg.prepared_stmt import PreparedStatement
 
-from . import _claims, _postgres, _sql
+from . import _claims, _connections, _postgres, _postgres_sql, _sql
 from ._errors import FencingError
 from ._fences import Fences
+from ._postgres_guards import Database
 from ._setting import Fencing
 
 __all__ = ["Connection", "fences", "install"]
 
-_Connect = Callable[[], AbstractAsyncContextManager[Any]]
-
 # The driver's transaction API sends these through `execute`. They drop no claim, because the next statement sets it again.
 _TRANSACTION_API = re.compile(r"(BEGIN[A-Z ]*|COMMIT|ROLLBACK);?")
+# The driver returns no rows of a message with several statements. This one returns none at another isolation level, and does nothing.
+_IF_READ_COMMITTED = "select ({}) where pg_catalog.current_setting('transaction_isolation') = 'read committed'"
+
+_send = asyncpg.Connection.execute
 
 
 def _is_in_transaction(connection: Any) -> bool:
     return not connection.is_closed() and connection.is_in_transaction()
 
 
-async def _send(connection: Any, statement: str, *parameters: str) -> Any:
-    if _sql.has_value(statement):
-        return await asyncpg.Connection.fetchval(connection, statement.replace("%s", "$1"), *parameters)
-    return await asyncpg.Connection.execute(connection, statement)
+_SESSION = _postgres.Session(
+    database=lambda connection: Database(connection, (connection._addr, connection._params.database), functools.partial(_ask, connection)),
+    is_in_transaction=_is_in_transaction,
+    autocommits=lambda connection: not _is_in_transaction(connection),
+)
+
+
+async def _ask(connection: Any, query: str) -> Any:
+    """Behind a pooler, the driver needs a transaction to prepare and run a statement on one server connection."""
+    async with nullcontext() if connection.is_in_transaction() else _transaction(connection, "begin"):
+        return await asyncpg.Connection.fetchval(connection, query)
 
 
 @asynccontextmanager
-async def _claimed(connection: Any, query: str) -> AsyncIterator[None]:
+async def _claimed(connection: Any, query: str, can_prefix: bool = False) -> AsyncIterator[str]:
+    """With `can_prefix`, it may yield text that the caller must put before the statement. The server runs one message as one transaction."""
     with _sql.refusals():
-        plan = _postgres.plan(connection, lambda: query, _is_in_transaction, lambda connection: not _is_in_transaction(connection))
-        if not plan:
-            yield
-            return
-        after = None
-        if connection.is_in_transaction():
-            # A failed transaction accepts only a rollback, and one whose COMMIT was cancelled may have ended.
-            with suppress(asyncpg.InFailedSQLTransactionError, asyncpg.NoActiveSQLTransactionError):
-                after = await plan.before(functools.partial(_send, connection))
-        # Asked again: the driver learns the outcome of a cancelled COMMIT only with its next query.
-        if connection.is_in_transaction() or not plan.claims:
-            try:
-                yield
-            finally:
-                if after and _is_in_transaction(connection):
-                    with suppress(asyncpg.InFailedSQLTransactionError):
-                        await after()
-        else:
-            try:
-                await dataclasses.replace(plan, read=None, is_deferred=False).before(functools.partial(_begin_and_send, connection))
-                yield
-            except BaseException:
-                await _roll_back(connection)
-                raise
-            await _send(connection, "commit")
+        plan = _SESSION.plan(connection, lambda: query)
+        with plan.running() if plan else nullcontext():
+            check = await plan.check() if plan else ""
+            if plan and check and can_prefix and plan.statement.has_query:
+                yield f"{check};\n"
+                return
+
+            if check and connection.is_in_transaction():
+                # A failed transaction accepts only a rollback.
+                with suppress(asyncpg.InFailedSQLTransactionError):
+                    await _send(connection, check)
+            # Asked again: the driver learns the outcome of a cancelled COMMIT only with its next query.
+            async with _transaction(connection, f"begin; {check}") if check and not connection.is_in_transaction() else nullcontext():
+                yield ""
 
 
-async def _begin_and_send(connection: Any, statement: str, *parameters: str) -> Any:
-    """A statement whose result is not needed here travels with BEGIN."""
-    if statement == _sql.HAS_ENTER:
-        return await _send(connection, statement)
-    if _sql.finds_function(statement):
-        await _send(connection, "begin")
-        return await _send(connection, statement, *parameters)
-    await _send(connection, f"begin; {statement % tuple(map(_sql.literal, parameters))}")
-    return ""
+@asynccontextmanager
+async def _transaction(connection: Any, begin: str) -> AsyncIterator[None]:
+    try:
+        await _send(connection, begin)
+        yield
+    except BaseException:
+        await _roll_back(connection)
+        raise
+    await _send(connection, "commit")
 
 
-async def _check_reads(connection: Any, check: str) -> None:
+async def _check_before_commit(connection: Any, check: str) -> None:
     """Like a failed commit, a refusal ends the transaction."""
     try:
         with suppress(asyncpg.InFailedSQLTransactionError):
-            await asyncpg.Connection.execute(connection, check)
+            await _send(connection, check)
     except BaseException:
         await _roll_back(connection)
         raise
@@ -95,7 +93,7 @@ async def _check_reads(connection: Any, check: str) -> None:
 async def _roll_back(connection: Any) -> None:
     """Closes the connection if this fails or is cancelled. Otherwise its next user would write into a transaction that never commits."""
     try:
-        await asyncpg.Connection.execute(connection, "rollback")
+        await _send(connection, "rollback")
     except BaseException as error:
         connection.terminate()
         if not isinstance(error, Exception):
@@ -164,16 +162,15 @@ class Connection(asyncpg.Connection):  # type: ignore[misc]
     copy_records_to_table = _method("copy_records_to_table", "copy")
 
     async def execute(self, query: str, *args: Any, **kwargs: Any) -> Any:
-        if _TRANSACTION_API.fullmatch(query):
-            _postgres.watch_commits(self)
-            if query.startswith("BEGIN") and not self.is_in_transaction() and (claim := _postgres.after_begin(self)):
-                await super().execute(f"{query.rstrip(';')}; {claim}", *args, **kwargs)
-                return "BEGIN"
-            with _sql.refusals():
-                if not query.startswith("BEGIN") and (check := _postgres.check_of_reads(self)) and query.startswith("COMMIT"):
-                    await _check_reads(self, check)
-                return await super().execute(query, *args, **kwargs)
-        async with _claimed(self, query):
+        if not _TRANSACTION_API.fullmatch(query):
+            async with _claimed(self, query, can_prefix=not args) as prefix:
+                return await super().execute(prefix + query, *args, **kwargs)
+
+        with _sql.refusals():
+            if query.startswith("BEGIN"):
+                _SESSION.begin(self, keeps_claims=True)
+            elif (check := _SESSION.end(self)) and query.startswith("COMMIT"):
+                await _check_before_commit(self, check)
             return await super().execute(query, *args, **kwargs)
 
     async def reset(self, **kwargs: Any) -> None:
@@ -182,9 +179,9 @@ class Connection(asyncpg.Connection):  # type: ignore[misc]
             await super().reset(**kwargs)
 
     async def prepare(self, query: str, **kwargs: Any) -> Any:
-        if _claims.current():
-            # Rejects transaction control before the server rejects the text for a less helpful reason.
-            _sql.needs_claim(query)
+        # The server would reject the text for a less helpful reason.
+        if _claims.current() and _postgres_sql.parse(query).controls_transaction:
+            raise FencingError(_postgres.DROPS_CLAIM)
         statement = await super().prepare(query, **kwargs)
         statement.__class__ = _PreparedStatement
         return statement
@@ -201,48 +198,69 @@ def install(connection: Any) -> None:
     connection.__class__ = _postgres.combine(Connection, existing)
 
 
-def _without_waiting(connect: _Connect) -> _Connect:
-    """If `connect` is a pool's method, the result opens a connection like the pool's whenever that is exhausted. The pool has no public API for this."""
-    pool: Any = getattr(connect, "__self__", None)
-    if not isinstance(pool, asyncpg.Pool):
-        return connect
-    limit = asyncio.Semaphore(pool.get_max_size())
+async def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
+    # A pool lends a proxy, which forwards attributes but has a class of its own.
+    if not hasattr(connection, "_sends_claims"):
+        raise FencingError("this connection would write without the claim: set its connection_class to fencedlock.asyncpg.Connection")
+    if connection.is_in_transaction():
+        raise FencingError(_sql.NOT_IDLE)
+    if parameters is None:
+        return await connection.execute(f"{_sql.READ_COMMITTED}; {statement}")
 
-    @asynccontextmanager
-    async def lend() -> AsyncIterator[Any]:
-        # A pool that is not open raises its own error.
-        if pool.is_closing() or pool._queue is None or not pool._queue.empty():
-            async with connect() as connection:
-                yield connection
-            return
-        async with limit:
-            connection = await pool._get_new_connection()
-            try:
-                if pool._setup:
-                    await pool._setup(connection)
-                yield connection
-            finally:
-                connection.terminate()
-
-    return lend
+    numbered = statement % tuple(f"${index + 1}" for index in range(len(parameters)))
+    if (row := await connection.fetchrow(_IF_READ_COMMITTED.format(numbered), *parameters)) is not None:
+        return row[0]
+    async with connection.transaction(isolation="read_committed"):
+        return await connection.fetchval(numbered, *parameters)
 
 
-def fences(connect: _Connect, *, fencing: Fencing | None = None) -> Fences:
-    """`connect` is a pool's `acquire` method, or another function that lends an idle, fenced connection without waiting for a pool.
+_DRIVER = _connections.Driver(
+    run=_run,
+    # The driver makes isinstance true for a pool's proxy.
+    is_connection=lambda opened: issubclass(type(opened), asyncpg.Connection),
+    is_broken=lambda connection, _error: connection.is_closed(),
+    close=lambda connection: connection.terminate(),
+    interrupt=lambda connection: connection.terminate(),
+    is_async=True,
+)
 
-    `fencing` applies unless FENCEDLOCK_FENCING is set.
+
+def _beside(pool: Any, url: str | None) -> _connections.Connections:
+    """The library's connections for a pool. They are opened like the pool's, and closed with it. The pool has no public API for either."""
+
+    async def connect() -> Any:
+        if url:
+            return await asyncpg.connect(url, connection_class=Connection)
+        connection = await pool._get_new_connection()
+        if pool._setup:
+            await pool._setup(connection)
+        return connection
+
+    def closing_too(method: Callable[[Any], Any]) -> Callable[[Any], Any]:
+        def close(pool: Any) -> Any:
+            for connections in pool._fencedlock.values():
+                connections.close()
+            return method(pool)
+
+        return close
+
+    # A pool accepts neither an attribute nor a weak reference, so it gets a class of its own.
+    if not hasattr(base := type(pool), "_fencedlock"):
+        members = {"__slots__": (), "_fencedlock": {}, "close": closing_too(base.close), "terminate": closing_too(base.terminate)}
+        pool.__class__ = type(base.__name__, (base,), members)
+    by_url: dict[str | None, _connections.Connections] = pool._fencedlock
+    if url not in by_url:
+        by_url[url] = _connections.Connections(_DRIVER, connect, pool.get_max_size())
+    return by_url[url]
+
+
+def fences(connect: Callable[[], AbstractAsyncContextManager[Any] | Awaitable[Any]], *, fencing: Fencing | None = None, take_url: str | None = None) -> Fences:
+    """`connect` is a pool's `acquire` method, a function that opens a fenced connection, or one that lends an idle one without waiting for a pool.
+
+    `fencing` applies unless FENCEDLOCK_FENCING is set. `take_url` is a separate address for the library's own calls, such as one that bypasses PgBouncer.
     """
-    lend = _without_waiting(connect)
-
-    async def query(statement: str, parameters: Sequence[object]) -> object:
-        numbered = statement % tuple(f"${index + 1}" for index in range(len(parameters)))
-        async with lend() as connection:
-            # A pool lends a proxy, which forwards attributes but has a class of its own.
-            if not hasattr(connection, "_sends_claims"):
-                raise FencingError("this connection would write without the claim: set its connection_class to fencedlock.asyncpg.Connection")
-            if connection.is_in_transaction():
-                raise FencingError(_sql.NOT_IDLE)
-            async with connection.transaction(isolation="read_committed"):
-                return await connection.fetchval(numbered, *parameters)
-
-    return Fences(query, lambda: fencing)
+    if isinstance(pool := getattr(connect, "__self__", None), asyncpg.Pool):
+        connections = _beside(pool, take_url)
+    else:
+        connections = _connections.Connections(_DRIVER, functools.partial(asyncpg.connect, take_url, connection_class=Connection) if take_url else connect)
+    return Fences(connections.query, lambda: fencing, close=connections.close)

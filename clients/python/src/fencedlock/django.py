@@ -3,24 +3,32 @@
 With the setting FENCEDLOCK_FENCING = "off", holds also work on SQLite and on a database without a guard.
 """
 
+import copy
 import functools
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+import importlib
+import sys
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from django.apps import AppConfig, apps
 from django.conf import settings
-from django.db import DEFAULT_DB_ALIAS, connections
-from django.db.backends.base.base import BaseDatabaseWrapper
+from django.db import DEFAULT_DB_ALIAS, connections, router
+from django.db.backends.base.base import NO_DB_ALIAS, BaseDatabaseWrapper
+from django.db.backends.base.schema import BaseDatabaseSchemaEditor
 from django.db.backends.signals import connection_created
+from django.db.migrations.operations.base import Operation
 
-from . import _claims, _must_change, _postgres, _setting, _sql, _transactions, _unfenced, mysql
+from . import _claims, _connections, _migration, _must_change, _setting, _sql, _transactions, _unfenced
+from ._coroutines import finish, resolve
 from ._errors import FencingError, LostOwnership
-from ._fences import Fences, Query
+from ._fences import Fences
 
-__all__ = ["Config", "fences"]
+__all__ = ["Config", "InstallGuard", "fences"]
 
+_TAKE_SETTING = "FENCEDLOCK_TAKE"
 _DRIVERS = {"postgresql": ("psycopg", "psycopg2"), "mysql": ("MySQLdb", "pymysql")}
+# The library's own connections, by alias and address. A test runner changes the address.
+_spare: dict[tuple[object, ...], _connections.Connections] = {}
 
 
 class Config(AppConfig):
@@ -33,6 +41,32 @@ class Config(AppConfig):
         _must_change.test_transactions.append(_is_in_test_case)
         for connection in connections.all(initialized_only=True):
             _install(connection)
+        # The module must be imported before the connections that it fences are opened.
+        if "psycopg2" in sys.modules:
+            importlib.import_module("fencedlock.psycopg2")
+
+
+class InstallGuard(Operation):
+    """A migration operation that installs or upgrades the guard of the FencedLock `name` on PostgreSQL. Reversing it does nothing, which keeps the epochs."""
+
+    reversible = True
+
+    def __init__(self, name: str, worker_role: str | None = None) -> None:
+        self.name, self.worker_role = name, worker_role
+
+    def state_forwards(self, app_label: str, state: object) -> None:
+        """The guard is no model."""
+
+    def database_forwards(self, app_label: str, schema_editor: BaseDatabaseSchemaEditor, from_state: object, to_state: object) -> None:
+        connection = schema_editor.connection
+        if router.allow_migrate(connection.alias, app_label) and (script := _migration.script(connection.vendor, self.name, self.worker_role)):
+            schema_editor.execute(script, params=None)
+
+    def database_backwards(self, app_label: str, schema_editor: BaseDatabaseSchemaEditor, from_state: object, to_state: object) -> None:
+        """A new guard would issue the same epochs again."""
+
+    def describe(self) -> str:
+        return f"Install the guard of {self.name}"
 
 
 def _is_in_test_case() -> bool:
@@ -54,13 +88,16 @@ def _problem(connection: BaseDatabaseWrapper) -> str | None:
 
 def _check_unfenced(execute: Callable[..., object], sql: str, params: object, many: bool, context: dict[str, Any]) -> object:
     _unfenced.check(sql, _problem(context["connection"]))
-    _transactions.use(context["connection"], lambda connection: not connection.autocommit)
     return execute(sql, params, many, context)
 
 
 def _install(connection: BaseDatabaseWrapper, **_: object) -> None:
     if connection.connection is None:
         return
+    # Django connects without a database to copy or drop a test's, which fails while that has a connection.
+    if connection.alias == NO_DB_ALIAS:
+        _close(lambda _alias: True)
+
     vars(connection)["on_commit"] = functools.partial(_on_commit, connection)
     if connection.vendor not in _DRIVERS or _problem(connection):
         if _check_unfenced not in connection.execute_wrappers:
@@ -68,28 +105,17 @@ def _install(connection: BaseDatabaseWrapper, **_: object) -> None:
             connection.execute_wrappers.insert(0, _check_unfenced)
         return
     vars(connection)["commit"] = functools.partial(_commit, connection)
-    if connection.vendor == "mysql":
-        mysql.install(connection.connection)
-    elif _driver(connection) == "psycopg2":
-        from . import psycopg2
+    _module(connection).install(connection.connection)
 
-        psycopg2.install(connection.connection)
-        _postgres.watch_commits(connection.connection)
-    else:
-        from . import psycopg
 
-        psycopg.install(connection.connection)
+def _module(connection: BaseDatabaseWrapper) -> Any:  # noqa: ANN401
+    return importlib.import_module(f"fencedlock.{'mysql' if connection.vendor == 'mysql' else _driver(connection)}")
 
 
 def _commit(connection: BaseDatabaseWrapper) -> None:
     """The commit may come after the hold, as with ATOMIC_REQUESTS."""
     try:
         with _sql.refusals():
-            if _driver(connection) == "psycopg2" and connection.connection and not connection.in_atomic_block:
-                from . import psycopg2
-
-                with connection.wrap_database_errors:
-                    psycopg2._check_reads(connection.connection)
             type(connection).commit(connection)
     except LostOwnership:
         # Django does this only for its own errors. The transaction's on_commit hooks would run after the next one.
@@ -104,46 +130,52 @@ def _on_commit(connection: BaseDatabaseWrapper, func: Callable[[], object], *arg
 
 def fences(using: str = DEFAULT_DB_ALIAS) -> Fences:
     """The fences of a database in `settings.DATABASES`. In an asynchronous view, hold the lock inside `sync_to_async`."""
-
-    @contextmanager
-    def connect() -> Iterator[Any]:
-        if not apps.is_installed(Config.name):
-            raise FencingError('writes would not carry the claim: add "fencedlock.django.Config" to INSTALLED_APPS')
-        current = connections[using]
-        with current.wrap_database_errors, _idle_connection(current) as connection:
-            yield connection
-
-    return Fences(_queries(connections[using], connect), lambda: getattr(settings, _setting.NAME, None), is_mysql=connections[using].vendor == "mysql")
-
-
-@contextmanager
-def _idle_connection(current: BaseDatabaseWrapper) -> Iterator[Any]:
-    """A take has to commit, so inside atomic() it needs a second connection. It never waits for Django's pool."""
-    pool = getattr(current, "pool", None) if current.settings_dict["OPTIONS"].get("pool") else None
-    if pool is not None and (current.connection is None or not current.autocommit):
-        from . import _psycopg_pool, psycopg
-
-        pool.open()
-        with _psycopg_pool.lend(pool.connection) as connection:
-            psycopg.install(connection)
-            yield connection
-    else:
-        with nullcontext(current) if current.get_autocommit() else closing(current.copy()) as database:
-            database.ensure_connection()
-            yield database.connection
-
-
-def _queries(connection: BaseDatabaseWrapper, connect: Callable[[], AbstractContextManager[Any]]) -> Query:
+    connection = connections[using]
     if connection.vendor not in _DRIVERS:
-        return _unfenced.other_database(connection.vendor)
-    if problem := _problem(connection):
-        return _unfenced.other_driver(problem)
-    if connection.vendor == "mysql":
-        return mysql._queries(connect)
-    if _driver(connection) == "psycopg2":
-        from . import psycopg2
+        query = _unfenced.other_database(connection.vendor)
+    else:
+        query = _unfenced.other_driver(problem) if (problem := _problem(connection)) else functools.partial(_query, using)
+    return Fences(query, lambda: getattr(settings, _setting.NAME, None), dialect=connection.vendor, close=lambda: _close(lambda alias: alias == using))
 
-        return psycopg2._queries(connect)
-    from . import psycopg
 
-    return psycopg._queries(connect)
+def _query(alias: str, statement: str, parameters: Sequence[object] | None, limit: _connections.Limit) -> object:
+    if not apps.is_installed(Config.name):
+        raise FencingError('writes would not carry the claim: add "fencedlock.django.Config" to INSTALLED_APPS')
+
+    current = connections[alias]
+    with current.wrap_database_errors:
+        if _is_available(current):
+            return finish(resolve(_module(current)._DRIVER.run(current.connection, statement, parameters)))
+        return _spare_connections(current).query(statement, parameters, limit)
+
+
+def _is_available(current: BaseDatabaseWrapper) -> bool:
+    """Whether a call can use the thread's own connection. It has to commit, and must not wait for Django's pool."""
+    if _TAKE_SETTING in current.settings_dict or _transactions.may_be_open():
+        return False
+    if current.connection is None and current.settings_dict["OPTIONS"].get("pool"):
+        return False
+    current.close_if_health_check_failed()
+    return current.get_autocommit()
+
+
+def _spare_connections(current: BaseDatabaseWrapper) -> _connections.Connections:
+    kind, alias, configured = type(current), current.alias, current.settings_dict
+
+    def connect() -> object:
+        options = {name: value for name, value in configured["OPTIONS"].items() if name != "pool"}
+        database = kind(copy.deepcopy(configured | {"OPTIONS": options, "AUTOCOMMIT": True} | configured.get(_TAKE_SETTING, {})), alias)
+        database.ensure_connection()
+        return database.connection
+
+    key = (alias, *(configured[name] for name in ("HOST", "PORT", "NAME", "USER")))
+    if key not in _spare:
+        size = getattr(getattr(current, "pool", None), "max_size", None)
+        _spare.setdefault(key, _connections.Connections(_module(current)._DRIVER, connect, size, f"{_TAKE_SETTING} in DATABASES[{alias!r}]"))
+    return _spare[key]
+
+
+def _close(matches: Callable[[object], bool]) -> None:
+    for key, spare in list(_spare.items()):
+        if matches(key[0]):
+            spare.close()

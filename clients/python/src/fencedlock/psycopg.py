@@ -8,130 +8,57 @@
 # ruff: noqa: ANN401
 
 import asyncio
+import dataclasses
 import functools
-import re
+import sys
 import threading
-from collections.abc import AsyncIterator, Callable, Generator, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, aclosing, asynccontextmanager, contextmanager, nullcontext
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, aclosing, asynccontextmanager, contextmanager, nullcontext, suppress
 from typing import Any, Self
-from weakref import WeakKeyDictionary, ref
+from weakref import WeakKeyDictionary
 
 import psycopg
-from psycopg.pq import TransactionStatus
 from psycopg.rows import Row, tuple_row
-from psycopg.sql import Composable
 
-from . import _claims, _postgres, _psycopg_pool, _sql, _transactions
+from . import _connections, _postgres, _postgres_sql, _psycopg_internals, _sql
 from ._coroutines import finish, resolve
 from ._errors import FencingError
-from ._fences import Fences, Query
+from ._fences import Fences
+from ._psycopg_internals import SESSION, AnyConnection, Pipelining
 from ._setting import Fencing
 
 __all__ = ["AsyncCursor", "Cursor", "async_fences", "fences", "install"]
 
-_AnyConnection = psycopg.Connection[Any] | psycopg.AsyncConnection[Any]
-
-_COMMIT = re.compile("COMMIT|PREPARE TRANSACTION")
-_ROLLBACK = re.compile("ROLLBACK(?! TO)")
-
 # Threads and tasks may share a connection. No other statement may come between a claim and the statement that it is for.
-_thread_locks: WeakKeyDictionary[_AnyConnection, AbstractContextManager[Any]] = WeakKeyDictionary()
-_task_locks: WeakKeyDictionary[_AnyConnection, asyncio.Lock] = WeakKeyDictionary()
+_thread_locks: WeakKeyDictionary[AnyConnection, AbstractContextManager[Any]] = WeakKeyDictionary()
+_task_locks: WeakKeyDictionary[AnyConnection, asyncio.Lock] = WeakKeyDictionary()
 
 
-def _is_in_transaction(connection: _AnyConnection) -> bool:
-    return connection.info.transaction_status not in (TransactionStatus.IDLE, TransactionStatus.UNKNOWN)
+def _plan(connection: AnyConnection, query: object, is_repeated: bool) -> _postgres.Plan | None:
+    text = functools.partial(_psycopg_internals.text_of, connection, query)
+    return SESSION.plan(connection, (lambda: _postgres_sql.repeated(text())) if is_repeated else text)
 
 
-def _has_failed(connection: _AnyConnection) -> bool:
-    """A failed transaction accepts only a rollback."""
-    return connection.info.transaction_status == TransactionStatus.INERROR
-
-
-def _text(connection: _AnyConnection, query: object) -> str:
-    plain = query.as_string(connection) if isinstance(query, Composable) else query
-    return plain.decode(errors="replace") if isinstance(plain, bytes) else str(plain)
-
-
-def _plan(connection: _AnyConnection, query: object, is_repeated: bool) -> _postgres.Plan | None:
-    def text() -> str:
-        return _sql.repeated(_text(connection, query)) if is_repeated else _text(connection, query)
-
-    if _claims.scopes.get() or _transactions.begun_in(connection):
-        _watch_commits(connection)
-    plan = _postgres.plan(connection, text, _is_in_transaction, _autocommits)
-    return None if _has_failed(connection) else plan
-
-
-def _watch_commits(connection: _AnyConnection) -> None:
-    """The driver has no public hook. `commit()`, `transaction()` and two-phase commits all send their statements through this method."""
-    send = getattr(type(connection), "_exec_command", None)
-    if send is None or "_exec_command" in vars(connection):
-        return
-    # A reference cycle would keep a connection open, with its transaction, after the application has dropped it.
-    reference = ref(connection)
-
-    def send_command(command: object, *args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
-        connection: Any = reference()
-        text = _text(connection, command)
-        check = _postgres.check_of_reads(connection) if _COMMIT.match(text) or _ROLLBACK.match(text) else None
-        if check and _COMMIT.match(text) and not _has_failed(connection):
-            try:
-                yield from send(connection, check)
-            except psycopg.DatabaseError as error:
-                # A failed commit ends its transaction.
-                if _has_failed(connection):
-                    yield from send(connection, "ROLLBACK")
-                _sql.raise_if_refused(error)
-                raise
-        return (yield from send(connection, command, *args, **kwargs))
-
-    vars(connection)["_exec_command"] = send_command
-    _postgres.watch_commits(connection)
-
-
-def _autocommits(connection: _AnyConnection) -> bool:
-    return connection.autocommit and connection.info.transaction_status != TransactionStatus.INTRANS
-
-
-async def _send(connection: _AnyConnection, statement: str, *parameters: str) -> object:
-    kind: Any = psycopg.Cursor if isinstance(connection, psycopg.Connection) else psycopg.AsyncCursor
-    cursor = kind(connection, row_factory=tuple_row)
-    if statement != _sql.DEFINE_CLAIM:
-        await resolve(cursor.execute(statement, parameters or None, prepare=False))
-        return (await resolve(cursor.fetchall()))[0][0] if _sql.has_value(statement) else None
-    # Otherwise the driver follows the rollback with DEALLOCATE ALL, which takes a snapshot.
-    threshold, connection.prepare_threshold = connection.prepare_threshold, None
-    try:
-        # A pipeline accepts only one statement at a time.
-        for part in statement.split(";") if connection.pgconn.pipeline_status else [statement]:
-            await resolve(cursor.execute(part, prepare=False))
-    finally:
-        connection.prepare_threshold = threshold
-    return None
-
-
-class Cursor(psycopg.Cursor[Row]):
+class Cursor(Pipelining, psycopg.Cursor[Row]):
     """A `cursor_factory` that sends the current claims with each statement."""
 
     @contextmanager
-    def _claimed(self, query: object, is_repeated: bool = False) -> Iterator[None]:
+    def _claimed(self, query: object, is_repeated: bool = False, is_simple: bool = False) -> Iterator[None]:
         connection = self.connection
         with _thread_locks.setdefault(connection, threading.RLock()), _sql.refusals():
             plan = _plan(connection, query, is_repeated)
-            if not plan:
-                yield
-                return
-            with connection.transaction() if _autocommits(connection) else nullcontext():
-                after = finish(plan.before(functools.partial(_send, connection)))
-                try:
+            check = finish(plan.check()) if plan else ""
+            if not (plan and check) or (is_simple and self._can_pipeline(plan.statement)):
+                with plan.running() if plan else nullcontext(), self._preceded_by(check):
                     yield
-                finally:
-                    if after and _is_in_transaction(connection) and not _has_failed(connection):
-                        finish(after())
+                return
+
+            with connection.transaction() if plan.autocommits else nullcontext(), plan.running():
+                psycopg.Cursor(connection).execute(check.encode(), prepare=False)
+                yield
 
     def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
-        with self._claimed(query):
+        with self._claimed(query, is_simple=True):
             return super().execute(query, *args, **kwargs)
 
     def executemany(self, query: Any, *args: Any, **kwargs: Any) -> None:
@@ -148,28 +75,28 @@ class Cursor(psycopg.Cursor[Row]):
             yield copy
 
 
-class AsyncCursor(psycopg.AsyncCursor[Row]):
+class AsyncCursor(Pipelining, psycopg.AsyncCursor[Row]):
     """`Cursor` for an AsyncConnection."""
 
     @asynccontextmanager
-    async def _claimed(self, query: object, is_repeated: bool = False) -> AsyncIterator[None]:
+    async def _claimed(self, query: object, is_repeated: bool = False, is_simple: bool = False) -> AsyncIterator[None]:
         connection = self.connection
         async with _task_locks.setdefault(connection, asyncio.Lock()):
             with _sql.refusals():
                 plan = _plan(connection, query, is_repeated)
-                if not plan:
-                    yield
-                    return
-                async with connection.transaction() if _autocommits(connection) else nullcontext():
-                    after = await plan.before(functools.partial(_send, connection))
-                    try:
+                check = await plan.check() if plan else ""
+                if not (plan and check) or (is_simple and self._can_pipeline(plan.statement)):
+                    with plan.running() if plan else nullcontext(), self._preceded_by(check):
                         yield
-                    finally:
-                        if after and _is_in_transaction(connection) and not _has_failed(connection):
-                            await after()
+                    return
+
+                async with connection.transaction() if plan.autocommits else nullcontext():
+                    with plan.running():
+                        await psycopg.AsyncCursor(connection).execute(check.encode(), prepare=False)
+                        yield
 
     async def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
-        async with self._claimed(query):
+        async with self._claimed(query, is_simple=True):
             return await super().execute(query, *args, **kwargs)
 
     async def executemany(self, query: Any, *args: Any, **kwargs: Any) -> None:
@@ -190,52 +117,70 @@ class AsyncCursor(psycopg.AsyncCursor[Row]):
 
 def install(connection: object) -> None:
     """Fences a connection and keeps the behaviour of its `cursor_factory`, such as client-side binding."""
-    if not isinstance(connection, psycopg.Connection | psycopg.AsyncConnection):
+    if not isinstance(connection, AnyConnection):
         raise FencingError(f"fencedlock needs psycopg 3, and this connection is from {type(connection).__module__}")
     fenced: type = Cursor if isinstance(connection, psycopg.Connection) else AsyncCursor
     existing: type = connection.cursor_factory
     connection.cursor_factory = _postgres.combine(fenced, existing)
 
 
-def _check(connection: _AnyConnection) -> None:
+async def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
     if not issubclass(connection.cursor_factory, Cursor | AsyncCursor):
         raise FencingError("this connection would write without the claim: set its cursor_factory to fencedlock.psycopg.Cursor or AsyncCursor")
-    if connection.info.transaction_status in (TransactionStatus.INTRANS, TransactionStatus.INERROR):
+    if SESSION.is_in_transaction(connection):
         raise FencingError(_sql.NOT_IDLE)
 
+    is_async, autocommit = isinstance(connection, psycopg.AsyncConnection), connection.autocommit
+    set_autocommit = connection.set_autocommit if is_async else functools.partial(setattr, connection, "autocommit")
+    cursor: Any = (psycopg.AsyncClientCursor if is_async else psycopg.ClientCursor)(connection, row_factory=tuple_row)
+    await resolve(set_autocommit(True))
+    try:
+        # The server runs the statements of one message as one transaction.
+        await resolve(cursor.execute(f"{_sql.READ_COMMITTED}; {statement}".encode(connection.info.encoding), parameters))
+        cursor.nextset()
+        return None if parameters is None else (await resolve(cursor.fetchall()))[0][0]
+    finally:
+        # It fails only with the connection.
+        with suppress(psycopg.Error):
+            await resolve(set_autocommit(autocommit))
 
-def _query(connection: psycopg.Connection[Any], statement: str, parameters: Sequence[object]) -> object:
-    _check(connection)
-    with connection.transaction(), psycopg.Cursor(connection, row_factory=tuple_row) as cursor:
-        cursor.execute(_sql.READ_COMMITTED, prepare=False)
-        return cursor.execute(statement, parameters, prepare=False).fetchall()[0][0]
+
+_DRIVER = _connections.Driver(
+    run=_run,
+    is_connection=lambda opened: isinstance(opened, AnyConnection),
+    is_broken=lambda connection, _error: connection.closed,
+    close=lambda connection: connection.pgconn.finish(),
+    interrupt=lambda connection: _connections.shut_down(connection.pgconn.socket),
+)
+_ASYNC_DRIVER = dataclasses.replace(_DRIVER, is_async=True)
 
 
-def _queries(connect: Callable[[], AbstractContextManager[psycopg.Connection[Any]]]) -> Query:
-    def query(statement: str, parameters: Sequence[object]) -> object:
-        with _psycopg_pool.lend(connect) as connection:
-            return _query(connection, statement, parameters)
+def _fences(driver: _connections.Driver, connect: Callable[[], Any], fencing: Fencing | None, take_url: str | None) -> Fences:
+    pool: Any = getattr(connect, "__self__", None)
+    if take_url:
+        kind: Any = psycopg.AsyncConnection if driver.is_async else psycopg.Connection
+        connect = functools.partial(kind.connect, take_url, cursor_factory=AsyncCursor if driver.is_async else Cursor)
 
-    return query
+    if isinstance(pool, getattr(sys.modules.get("psycopg_pool.base"), "BasePool", ())):
+        connections = _psycopg_internals.beside(pool, driver, take_url, connect if take_url else None)
+    else:
+        connections = _connections.Connections(driver, connect)
+    return Fences(connections.query, lambda: fencing, close=connections.close)
 
 
-def fences(connect: Callable[[], AbstractContextManager[psycopg.Connection[Any]]], *, fencing: Fencing | None = None) -> Fences:
-    """`connect` is a pool's `connection` method, or another function that lends an idle, fenced connection without waiting for a pool.
+def fences(connect: Callable[[], AbstractContextManager[psycopg.Connection[Any]]], *, fencing: Fencing | None = None, take_url: str | None = None) -> Fences:
+    """`connect` is a pool's `connection` method, a function that opens a fenced connection, or one that lends an idle one without waiting for a pool.
 
-    `fencing` applies unless FENCEDLOCK_FENCING is set.
+    `fencing` applies unless FENCEDLOCK_FENCING is set. `take_url` is a separate address for the library's own calls, such as one that bypasses PgBouncer.
     """
-    return Fences(_queries(connect), lambda: fencing)
+    return _fences(_DRIVER, connect, fencing, take_url)
 
 
-def async_fences(connect: Callable[[], AbstractAsyncContextManager[psycopg.AsyncConnection[Any]]], *, fencing: Fencing | None = None) -> Fences:
+def async_fences(
+    connect: Callable[[], AbstractAsyncContextManager[psycopg.AsyncConnection[Any]] | Awaitable[psycopg.AsyncConnection[Any]]],
+    *,
+    fencing: Fencing | None = None,
+    take_url: str | None = None,
+) -> Fences:
     """`fences` for `async with`."""
-
-    async def query(statement: str, parameters: Sequence[object]) -> object:
-        async with _psycopg_pool.lend_async(connect) as connection:
-            _check(connection)
-            async with connection.transaction(), psycopg.AsyncCursor(connection, row_factory=tuple_row) as cursor:
-                await cursor.execute(_sql.READ_COMMITTED, prepare=False)
-                await cursor.execute(statement, parameters, prepare=False)
-                return (await cursor.fetchall())[0][0]
-
-    return Fences(query, lambda: fencing)
+    return _fences(_ASYNC_DRIVER, connect, fencing, take_url)

@@ -16,7 +16,7 @@ import sys
 import tempfile
 import uuid
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from concurrent.futures import CancelledError, ThreadPoolExecutor
+from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, nullcontext, suppress
 from datetime import timedelta
 from typing import Any
@@ -74,12 +74,12 @@ async def enter(manager: Any, is_async: bool) -> AsyncIterator[Any]:
 class Psycopg:
     """`connect` lends a connection in autocommit mode, and `begin` one in a transaction."""
 
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
         self.url, self.is_async = url, is_async
         cursor = fencedlock.psycopg.AsyncCursor if is_async else fencedlock.psycopg.Cursor
         options = {"autocommit": True, "cursor_factory": cursor, "prepare_threshold": None if pooler else 5}
         self.pool = (AsyncConnectionPool if is_async else ConnectionPool)(url, min_size=0, max_size=size, kwargs=options, open=False)
-        self.fences = (fencedlock.psycopg.async_fences if is_async else fencedlock.psycopg.fences)(self.pool.connection)
+        self.fences = (fencedlock.psycopg.async_fences if is_async else fencedlock.psycopg.fences)(self.pool.connection, take_url=take_url)
         self.open, self.close = self.pool.open, self.pool.close
 
     def connect(self) -> Any:
@@ -112,11 +112,13 @@ class Psycopg:
 class Django(Psycopg):
     has_pool = True
 
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
         self.alias, self.is_async = uuid.uuid4().hex, False
         parts = psycopg.conninfo.conninfo_to_dict(url)
         options = {"sslmode": "disable"} | ({"pool": {"min_size": 0, "max_size": size}} if self.has_pool else {})
         database = {"NAME": parts["dbname"], "HOST": parts["host"], "PORT": parts["port"], "USER": "shop", "PASSWORD": "shop", "OPTIONS": options}
+        if take_url:
+            database["FENCEDLOCK_TAKE"] = {"PORT": sqlalchemy.make_url(take_url).port}
         connections.settings[self.alias] = connections.configure_settings({"default": {"ENGINE": "django.db.backends.postgresql", **database}})["default"]
         self.fences = fencedlock.django.fences(self.alias)
 
@@ -147,7 +149,7 @@ class Django(Psycopg):
 
 
 class SqlAlchemy(Psycopg):
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
         self.is_async = is_async
         create = create_async_engine if is_async else sqlalchemy.create_engine
         options = {
@@ -156,7 +158,7 @@ class SqlAlchemy(Psycopg):
             "mysql+pymysql": {"ssl_disabled": True},
         }.get(url.partition(":")[0], {})
         self.engine = create(url.replace("postgresql:", "postgresql+psycopg:"), pool_size=size, max_overflow=0, connect_args=options)
-        self.fences = fencedlock.sqlalchemy.fences(self.engine)
+        self.fences = fencedlock.sqlalchemy.fences(self.engine, take_url=take_url and take_url.replace("postgresql:", "postgresql+psycopg:"))
         self.autocommit = self.engine.execution_options(isolation_level="AUTOCOMMIT")
         self.open, self.close = lambda: None, self.engine.dispose
 
@@ -187,13 +189,13 @@ class SqlAlchemyAsyncpg(SqlAlchemy):
 class Asyncpg(Psycopg):
     copy = SqlAlchemyAsyncpg.copy
 
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
-        self.url, self.is_async = url, True
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
+        self.url, self.take_url, self.is_async = url, take_url, True
         self.options = {"min_size": 0, "max_size": size, "statement_cache_size": 0 if pooler else 100}
 
     async def open(self) -> None:
         pool = await asyncpg.create_pool(self.url, connection_class=fencedlock.asyncpg.Connection, **self.options)
-        self.fences, self.connect, self.close = fencedlock.asyncpg.fences(pool.acquire), pool.acquire, pool.terminate
+        self.fences, self.connect, self.close = fencedlock.asyncpg.fences(pool.acquire, take_url=self.take_url), pool.acquire, pool.terminate
 
     async def cursor(self, connection: Any) -> Any:
         return connection
@@ -203,29 +205,14 @@ class Asyncpg(Psycopg):
 
 
 class PyMySql(Psycopg):
-    """One connection, which stands for a pool of one. The takes reuse others, with the driver's default: no autocommit."""
+    """One connection, which stands for a pool of one. The library keeps others, which are opened with the driver's default: no autocommit."""
 
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
         parts, self.is_async = sqlalchemy.make_url(url), False
         self.options = {"host": parts.host, "port": parts.port, "user": parts.username, "database": parts.database, "ssl_disabled": True}
         self.connection = self.new(autocommit=True, client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS)
-        self.fences = fencedlock.mysql.fences(self.lend_for_take)
-        self.idle: list[Any] = []
-        self.open = lambda: None
-
-    def close(self) -> None:
-        for connection in [self.connection, *self.idle]:
-            connection.close()
-
-    @contextmanager
-    def lend_for_take(self) -> Iterator[Any]:
-        connection = self.idle.pop() if self.idle else self.new(cursorclass=pymysql.cursors.DictCursor)
-        try:
-            yield connection
-        except BaseException:
-            connection.close()
-            raise
-        self.idle.append(connection)
+        self.fences = fencedlock.mysql.fences(lambda: self.new(cursorclass=pymysql.cursors.DictCursor))
+        self.open, self.close = lambda: None, self.connection.close
 
     def new(self, **options: Any) -> Any:
         return fencedlock.mysql.install(pymysql.connect(**self.options, **options))
@@ -259,7 +246,7 @@ class DjangoMySql(Django):
 
     execute = PyMySql.execute
 
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
         parts, self.alias, self.is_async = sqlalchemy.make_url(url), uuid.uuid4().hex, False
         database = {"NAME": parts.database, "HOST": parts.host, "PORT": parts.port, "USER": parts.username, "CONN_MAX_AGE": None}
         connections.settings[self.alias] = connections.configure_settings({"default": {"ENGINE": "django.db.backends.mysql", **database}})["default"]
@@ -284,8 +271,8 @@ class DjangoPsycopg2(Django):
     has_pool = False
     close, connect = DjangoMySql.close, DjangoMySql.connect
 
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
-        super().__init__(url, size, pooler, is_async)
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
+        super().__init__(url, size, pooler, is_async, take_url)
         connections.settings[self.alias]["CONN_MAX_AGE"] = None
         self.database = connections[self.alias]
         self.database.inc_thread_sharing()
@@ -293,7 +280,7 @@ class DjangoPsycopg2(Django):
 
 
 class DjangoSqlite(DjangoMySql):
-    def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
+    def __init__(self, url: str, size: int, pooler: bool, is_async: bool, take_url: str | None) -> None:
         self.alias, self.is_async = uuid.uuid4().hex, False
         connections.settings[self.alias] = connections.configure_settings({"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}})["default"]
         self.fences = fencedlock.django.fences(self.alias)
@@ -318,6 +305,32 @@ class RowLock:
         return self.call(self.session.execute(None, f"select release{self.arguments}"))
 
 
+class RemoteLock:
+    """The test answers its calls, on the session's connection."""
+
+    def __init__(self, session: "Session") -> None:
+        self.session = session
+
+    call = RowLock.call
+
+    async def ask(self, request: str) -> str:
+        self.session.handler.wfile.write(f"{request}\n".encode())
+        return (await self.session.read())[0]
+
+    def acquire(self) -> Any:
+        async def acquire() -> bool:
+            return await self.ask("acquire") == "yes"
+
+        return self.call(acquire())
+
+    def release(self) -> Any:
+        async def release() -> None:
+            if await self.ask("release") == "expired":
+                raise RuntimeError("the lock has expired")
+
+        return self.call(release())
+
+
 def outcome_of(error: Exception) -> str:
     if isinstance(error, fencedlock.LostOwnership):
         return "stale-snapshot" if isinstance(error, fencedlock.StaleSnapshot) else "lost"
@@ -334,8 +347,8 @@ class Session:
     # The session of the most recent `open`.
     latest: "Session"
 
-    def __init__(self, handler: socketserver.StreamRequestHandler, access: str, port: str, database: str, size: str, route: str) -> None:
-        self.arguments = access, port, database, size, route
+    def __init__(self, handler: socketserver.StreamRequestHandler, access: str, port: str, database: str, size: str, route: str, take_port: str = "") -> None:
+        self.arguments = access, port, database, size, route, take_port
         access = access.removesuffix("-oldest")
         self.handler, self.is_async, self.is_embedded = handler, "async" in access or "aiosqlite" in access, "sqlite" in access
         self.losses = ExitStack()
@@ -357,7 +370,7 @@ class Session:
             url = f"sqlite{'+aiosqlite' if self.is_async else ''}:///{tempfile.mkdtemp(dir='.')}/database"
         elif access in ("sqlalchemy-psycopg2", "sqlalchemy-asyncpg"):
             url = f"postgresql+{access.removeprefix('sqlalchemy-')}://shop:shop@127.0.0.1:{port}/{database}"
-        self.access = kind(url, int(size), route == "pgbouncer", self.is_async)
+        self.access = kind(url, int(size), route == "pgbouncer", self.is_async, url.replace(f":{port}/", f":{take_port}/") if take_port else None)
         self.redis = (redis.asyncio.Redis if self.is_async else redis.Redis)(host="127.0.0.1", port=REDIS_PORT)
 
     def reply(self, outcome: str, value: object = "") -> None:
@@ -379,6 +392,7 @@ class Session:
         finally:
             with suppress(AssertionError):
                 self.losses.close()
+            self.access.fences.close()
             await resolve(self.access.close())
             await resolve(self.redis.aclose() if self.is_async else self.redis.close())
 
@@ -449,14 +463,41 @@ class Session:
         async with self.lend(connection) as lent:
             return await self.access.execute(lent, sql)
 
-    def hold(self, kind: str, name: str, key: str) -> Any:
+    def hold(self, kind: str, name: str, key: str, allow_procedures: bool = False) -> Any:
         if kind == "ordered":
             return enter(self.access.fences.hold_ordered(name, RowLock(self, key, True)), self.is_async)
         if kind == "several":
             keys = key.split(",")
             return enter(self.access.fences.hold(name, keys, self.redis.lock(keys[0], timeout=600, blocking=False)), self.is_async)
-        lock = RowLock(self, key, False) if kind == "row" else self.redis.lock(key, timeout=600, blocking=False)
-        return enter(self.access.fences.hold(name, key, lock), self.is_async)
+        if kind.startswith("remote"):
+            lock = RemoteLock(self)
+        else:
+            lock = RowLock(self, key, False) if kind == "row" else self.redis.lock(key, timeout=600, blocking=False)
+        return enter(self.access.fences.hold(name, key, lock, waits=kind == "remote-waiting" or None, allow_procedures=allow_procedures), self.is_async)
+
+    async def spawn_running(self, first: str, second: str) -> None:
+        """Both statements run in one task."""
+        has_begun, may_continue = Future[None](), Future[None]()
+
+        async def wait(future: Future[None]) -> None:
+            await asyncio.wrap_future(future) if self.is_async else future.result()
+
+        async def work() -> None:
+            try:
+                await self.execute(None, first)
+            except Exception as error:
+                has_begun.set_exception(error)
+                return
+            has_begun.set_result(None)
+            await wait(may_continue)
+            await self.execute(None, second)
+
+        async def join() -> None:
+            may_continue.set_result(None)
+            await running
+
+        running, self.spawned = self.task(work, inherit=True)(), join
+        await wait(has_begun)
 
     def task(self, function: Callable[[], Coroutine[Any, Any, Any]], inherit: bool, propagates: bool = False) -> Callable[[], Any]:
         """Returns a function that starts the task, and returns an awaitable of its result."""
@@ -474,8 +515,8 @@ class Session:
 
     async def command(self, connection: Any, hold: Any, words: list[str]) -> Any:
         match words:
-            case ["hold", kind, name, key]:
-                async with self.hold(kind, name, key) as inner:
+            case ["hold" | "hold-procedures" as verb, kind, name, key]:
+                async with self.hold(kind, name, key, allow_procedures=verb == "hold-procedures") as inner:
                     if type(self.access) is Django and not connection:
                         # As at the end of a request: the take's connection returns to the pool.
                         connections[self.access.alias].close()
@@ -516,6 +557,12 @@ class Session:
                         await self.execute(None, sql)
 
                 self.spawned = self.task(work, inherit=True)
+            case ["spawn-running", first, second]:
+                await self.spawn_running(first, second)
+            case ["revoke", name, key]:
+                await self.access.fences.arevoke(name, key) if self.is_async else self.access.fences.revoke(name, key)
+            case ["install", *arguments]:
+                await self.access.fences.ainstall(*arguments) if self.is_async else self.access.fences.install(*arguments)
             case ["join"]:
                 await self.spawned()
             case ["extend"]:
