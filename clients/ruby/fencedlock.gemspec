@@ -11,7 +11,7 @@ Gem::Specification.new do |spec|
   spec.license = 'Apache-2.0'
   spec.required_ruby_version = '>= 3.1'
   spec.metadata['rubygems_mfa_required'] = 'true'
-  spec.files = Dir.glob(['lib/**/*.rb', 'sig/**/*.rbs', 'LICENSE', 'README.md'], base: __dir__)
+  spec.files = Dir.glob(['lib/**/*.{rb,sql}', 'sig/**/*.rbs', 'LICENSE', 'README.md'], base: __dir__)
 
   # The gem overrides methods of the connection adapter. Check them against the source of each new version before raising this limit.
   spec.add_dependency 'activerecord', '>= 6.1', '< 8.2'

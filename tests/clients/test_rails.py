@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
@@ -10,9 +11,10 @@ import pytest
 from languages.ruby import gem_path
 from libraries import RELEASE, WORKERS
 from servers import ROOT, TIMEOUT, MySql, Postgres, run
+from session import LOCK_BEGIN, LOCK_TICKET, REPORT, newer
 
 RailsTest = Callable[..., None]
-FILES = {"triggers": "fenced check", "checked": "fenced check checked"}
+FILES = {"triggers": "fenced check ending threads connections", "checked": "fenced check ending threads connections checked"}
 
 
 def mysql_url(mysql: MySql, user: str = "shop") -> str:
@@ -20,16 +22,24 @@ def mysql_url(mysql: MySql, user: str = "shop") -> str:
 
 
 @pytest.fixture
-def rails_test(directory: Path, tmp_path: Path, guard: str) -> RailsTest:
-    application = shutil.copytree(WORKERS / "ruby/app", tmp_path / "app")
+def application(tmp_path: Path) -> Path:
+    return shutil.copytree(WORKERS / "ruby/app", tmp_path / "app")
+
+
+def environment_for(directory: Path, **variables: str) -> dict[str, str]:
+    inherited = {variable: value for variable, value in os.environ.items() if variable not in ("FENCEDLOCK_FENCING", "DATABASE_URL")}
+    return inherited | {"GEM_PATH": gem_path(directory)} | variables
+
+
+@pytest.fixture
+def rails_test(directory: Path, application: Path, guard: str) -> RailsTest:
     if RELEASE:
         # The last release's tests also run its recipe, of which users may have a copy.
         (application / "fence.rb").write_text(run("git", "show", f"{RELEASE}:examples/recipes/fence.rb", cwd=ROOT))
 
     def run_files(names: str, rails_env: str, url: str, unguarded_url: str = "") -> None:
-        inherited = {variable: value for variable, value in os.environ.items() if variable not in ("FENCEDLOCK_FENCING", "DATABASE_URL")}
-        environment = inherited | {"GEM_PATH": gem_path(directory), "RAILS_ENV": rails_env, "SHOP_URL": url, "UNGUARDED_URL": unguarded_url, "GUARD": guard}
-        files = [f"-r./test/{name}_test" for name in names.split()]
+        environment = environment_for(directory, RAILS_ENV=rails_env, SHOP_URL=url, UNGUARDED_URL=unguarded_url, GUARD=guard)
+        files = [f"-r./test/{name}_test" for name in names.split() if not RELEASE or (application / f"test/{name}_test.rb").exists()]
         output = run("ruby", *files, "-e", "", cwd=application, env=environment, timeout=5 * TIMEOUT)
         assert re.search(r"^[1-9]\d* runs, .* 0 failures, 0 errors, 0 skips$", output, re.MULTILINE), output
 
@@ -50,6 +60,52 @@ def test_rails_on_mysql(rails_test: RailsTest, guard: str, request: pytest.Fixtu
 
 def test_rails_with_fencing_off_on_sqlite(rails_test: RailsTest, tmp_path: Path) -> None:
     rails_test("off", "test", f"sqlite3:{tmp_path}/shop.sqlite3")
+
+
+def rake(directory: Path, application: Path, url: str, *tasks: str, **variables: str) -> subprocess.CompletedProcess[str]:
+    environment = environment_for(directory, RAILS_ENV="development", SHOP_URL=url, **variables)
+    command = ["ruby", "-rbundler/setup", "-rrake", "-e", "Rake.application.run", *tasks]
+    return subprocess.run(command, cwd=application, env=environment, capture_output=True, text=True, timeout=5 * TIMEOUT)
+
+
+@newer("cannot install a guard")
+@pytest.mark.parametrize("schema_format", ["ruby", "sql"])
+def test_rails_installs_the_guard_in_a_migration_and_from_the_dump(
+    rails_test: RailsTest, directory: Path, application: Path, postgres: Postgres, schema_format: str
+) -> None:
+    migrated, loaded, role = (f"rails_{schema_format}_{name}" for name in ["migrated", "loaded", "worker"])
+    for database in [migrated, loaded]:
+        postgres.create(database)
+    with postgres.connect("postgres", "postgres") as admin:
+        admin.execute(f"create role {role} login password '{role}'")
+
+    def run_tasks(database: str, *tasks: str) -> None:
+        result = rake(directory, application, postgres.url(database), *tasks, SCHEMA_FORMAT=schema_format, WORKER_ROLE=role)
+        assert result.returncode == 0, result.stdout + result.stderr
+
+    def take(database: str) -> str:
+        with postgres.connect(database, role) as connection:
+            claim = connection.execute(f"""select fencedlock."{LOCK_BEGIN}"('key', fencedlock."{LOCK_TICKET}"(), false, true, null)""").fetchone()[0]
+        return claim.split()[-1]
+
+    run_tasks(migrated, "db:migrate")
+    claim = take(migrated)
+    run_tasks(migrated, "db:rollback", "db:migrate")
+    with postgres.connect(migrated) as connection:
+        connection.execute("select fencedlock.enter(%s)", [claim])
+
+    run_tasks(loaded, "db:schema:load")
+    assert take(loaded).startswith(f"{REPORT}=")
+    rails_test("migrated", "production", postgres.url(loaded))
+
+
+@newer("cannot install a guard")
+def test_rails_migrates_on_sqlite_without_a_guard(directory: Path, application: Path, tmp_path: Path) -> None:
+    result = rake(directory, application, f"sqlite3:{tmp_path}/shop.sqlite3", "db:migrate")
+    assert result.returncode == 0, result.stderr
+
+    schema = (application / "db/schema.rb").read_text()
+    assert ("create_table" in schema, "fencedlock" in schema) == (True, False)
 
 
 def assert_same_as_without_the_gem(directory: Path, url: str) -> None:

@@ -20,8 +20,9 @@ module Fencedlock
       fencedlock_session.transaction(block) { |body| super(*arguments, **options, &body) }
     end
 
-    def begin_transaction(*, **)
-      fencedlock_session.open_transaction
+    # Rails and DatabaseCleaner begin a test's transaction in this way.
+    def begin_transaction(*, **options)
+      fencedlock_session.open_transaction(is_test: options[:joinable] == false)
       super
     end
 

@@ -1,45 +1,83 @@
 # frozen_string_literal: true
 
+require 'monitor'
+
 module Fencedlock
-  # The application's lock: an object with `acquire` and `release`, a lambda that runs a block under the lock, or one that returns an unlock function.
+  # The application's lock: a mutex, an object with `acquire` and `release`, a lambda that runs a block under the lock, or one that returns an unlock function.
   class ApplicationLock
-    def initialize(name, lock)
+    SHARED = 'a shared lock has several owners at once, so it cannot be fenced: hold the exclusive lock instead'
+    # Those of concurrent-ruby's read-write locks, and of Active Support's ShareLock.
+    SHARED_METHODS = %i[with_read_lock sharing].freeze
+    WAITING_METHODS = %i[with_write_lock synchronize].freeze
+
+    # The lock's error, if it came while an error of the block was being raised.
+    attr_reader :release_error
+
+    # `waits` is nil unless the application has said whether the lock waits for its turn.
+    def initialize(name, lock, waits)
       @name = name
-      @lock = lock
-      @has_failed = false
-      @is_object = lock.respond_to?(:acquire) && lock.respond_to?(:release)
-      return if @is_object || lock.respond_to?(:call)
+      @lock = lock.is_a?(Mutex) || lock.is_a?(MonitorMixin) || lock.is_a?(Monitor) ? lock.method(:synchronize) : lock
+      @waits = waits
+      raise Error, SHARED if @lock.is_a?(Method) && SHARED_METHODS.include?(@lock.name)
+      return if object? || @lock.respond_to?(:call)
 
       raise ArgumentError, "the lock must have acquire and release, or be a lambda such as ->(&work) { my_lock(key, &work) }, not a #{lock.class}"
     end
 
     # Runs the block under the lock, and passes it the lock's token if there is one. Raises NotAcquired if the lock is busy.
-    # `uncommitted` tells whether the block has left work in an open transaction.
-    def synchronize(uncommitted:, &block)
-      acquired = @is_object ? acquire_object(uncommitted, &block) : acquire_lambda(uncommitted, &block)
-      raise NotAcquired, "the lock of #{@name} is held by another worker" unless acquired
+    # An error of the lock is raised too, unless it would hide one of the block.
+    def synchronize
+      is_acquired = failure = nil
+      call_lock do |token|
+        is_acquired = true
+        yield token
+      rescue Exception => e # rubocop:disable Lint/RescueException
+        raise failure = e
+      end
+      # A lambda may have rescued it.
+      raise failure if failure.is_a?(Error)
+      raise NotAcquired, "the lock of #{@name} is held by another worker" unless is_acquired
+    rescue StandardError => e
+      raise unless hides?(e, failure)
+
+      @release_error = e
+      Log.warn("the lock of #{@name} was not released: #{e.message}")
+      raise failure, cause: failure.cause
     end
 
-    # True if the lock may have expired, because releasing it has failed.
-    def failed?
-      @has_failed
+    # Whether every caller gets its turn. That is known only of the locks of Ruby and concurrent-ruby.
+    def waits?
+      return @waits unless @waits.nil?
+
+      @lock.is_a?(Method) && WAITING_METHODS.include?(@lock.name) && @lock.owner.name&.match?(/\A(Thread::Mutex|Monitor(Mixin)?|Concurrent::\w+Lock)\z/) == true
     end
 
     # True only if the lock's service has just confirmed it.
     def owned?
-      @is_object && @lock.respond_to?(:owned?) && @lock.owned?
+      object? && @lock.respond_to?(:owned?) && @lock.owned?
     end
 
     private
 
-    def acquire_object(uncommitted)
-      token = @lock.acquire
-      token && release_after(-> { @lock.release }, uncommitted) { yield token }
+    def object?
+      @lock.respond_to?(:acquire) && @lock.respond_to?(:release)
     end
 
-    def acquire_lambda(uncommitted, &block)
-      acquired, value = call_lambda(&block)
-      acquired || (unlock_function?(value) && release_after(value, uncommitted) { yield nil })
+    def call_lock(&block)
+      return call_lambda(&block) unless object?
+
+      token = @lock.acquire
+      release_after(@lock.method(:release)) { yield token } if token
+    end
+
+    def call_lambda
+      has_yielded = false
+      value = @lock.call do |*values|
+        has_yielded = true
+        # Redlock's `lock` reports a busy lock by yielding false.
+        yield values.first if values.fetch(0, true)
+      end
+      release_after(value) { yield nil } if !has_yielded && unlock_function?(value)
     end
 
     # A lambda that takes the block and has not run it is busy, whatever it returns.
@@ -52,57 +90,17 @@ module Fencedlock
       value.is_a?(Proc) || value.is_a?(Method)
     end
 
-    def release_after(unlock, uncommitted)
+    def release_after(unlock)
       yield
-      true
-    rescue Exception # rubocop:disable Lint/RescueException
-      has_failed = true
-      raise
     ensure
-      # The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
-      !has_failed && uncommitted.call ? noting_failure(unlock) : release(unlock)
-    end
-
-    def noting_failure(unlock)
       unlock.call
-    rescue StandardError
-      @has_failed = true
-      raise
     end
 
-    # An expired lock cannot be released. That must neither hide LostOwnership nor fail work that has been committed.
-    def release(unlock)
-      noting_failure(unlock)
-    rescue StandardError => e
-      warn_unreleased(e)
-    end
+    # A lambda may handle the application's own errors, as `transaction` does with ActiveRecord::Rollback. A later error then hides nothing.
+    def hides?(error, failure)
+      return false if failure.nil? || error.equal?(failure)
 
-    # Returns whether the block was run, and the lambda's value.
-    # An error after successful work is not suppressed, because it may come from the lock's own COMMIT.
-    def call_lambda
-      acquired = lost = nil
-      value = @lock.call do |*values|
-        # Redlock's `lock` reports a busy lock by yielding false.
-        acquired = values.fetch(0, true)
-        # The lambda's own error after the work leaves this set.
-        yield(values.first).tap { @has_failed = true } if acquired
-      rescue LostOwnership, NothingChecked => e
-        raise lost = e
-      end
-      @has_failed = false
-      # The lambda may have rescued it.
-      raise lost if lost
-
-      [acquired, value]
-    rescue StandardError => e
-      raise if lost.nil? || lost.equal?(e)
-
-      warn_unreleased(e)
-      raise lost, cause: lost.cause
-    end
-
-    def warn_unreleased(error)
-      Log.warn("the lock of #{@name} was not released: #{error.message}")
+      failure.is_a?(Error) || Enumerator.produce(error, &:cause).take_while(&:itself).any? { |cause| cause.equal?(failure) }
     end
   end
 end

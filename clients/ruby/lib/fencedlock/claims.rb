@@ -6,18 +6,32 @@ module Fencedlock
   # Ruby's inherited fiber storage would be wrong here: a thread pool that grows during a hold would keep that claim forever.
   module Claims
     KEY = :fencedlock_scopes
-    # The scopes that stay in use even after a clean end.
-    RETAINED_KEY = :fencedlock_retained_scopes
+    TASKS_KEY = :fencedlock_tasks
     # Under `fencedlock run`, the whole process is inside the lock.
     PROCESS_CLAIM = ENV.fetch('FENCEDLOCK_CLAIM', '').b.freeze
     # The claim of a key whose guard has checked transactions. A Lease's holder may have the suffix too, but not this form.
     CHECKED = /^[^=\n]+=\d{1,16}@(?:[0-9a-f-]{36}|\d+-[0-9a-f]{16})-checked$/
 
+    # A running block that has inherited scopes. It keeps some of them even after a clean end.
+    class Task
+      attr_reader :kept
+
+      def initialize(scopes, kept)
+        @scopes = scopes
+        @kept = kept
+      end
+
+      # Work that has begun during the hold may be abandoned work.
+      def note_statement
+        @kept |= @scopes.reject(&:ended_cleanly?)
+      end
+    end
+
     class << self
       # A frozen list, with the innermost scope last.
       def scopes
         all = load(KEY)
-        all.any?(&:ended_cleanly?) ? all.reject { |scope| scope.ended_cleanly? && !load(RETAINED_KEY).include?(scope) }.freeze : all
+        all.any?(&:ended_cleanly?) ? all.reject { |scope| scope.ended_cleanly? && load(TASKS_KEY).none? { |task| task.kept.include?(scope) } }.freeze : all
       end
 
       # Whether there are claims, and the check of each can wait for the transaction's first write or its commit.
@@ -64,12 +78,31 @@ module Fencedlock
         remove(added)
       end
 
-      # Like `with`, even after the scopes' holds have ended cleanly.
-      def retaining(added, &block)
-        add(added, RETAINED_KEY)
-        with(added, &block)
+      # Returns the block as a Proc that has the current scopes. It keeps those in `kept` even after a clean end.
+      def task(kept, &block)
+        inherited = scopes
+        proc do |*arguments|
+          add(running = [Task.new(inherited, kept)], TASKS_KEY)
+          with(inherited) { block.call(*arguments) }
+        ensure
+          remove(running, TASKS_KEY)
+        end.ruby2_keywords
+      end
+
+      def note_statement
+        load(TASKS_KEY).each(&:note_statement)
+      end
+
+      def without_scopes
+        remove(removed = load(KEY))
+        yield
       ensure
-        remove(added, RETAINED_KEY)
+        add(removed)
+      end
+
+      # The thread or fiber whose claims these are.
+      def context
+        fiber_isolated? ? Fiber.current : Thread.current
       end
 
       def add(added, key = KEY)

@@ -14,15 +14,17 @@ module Fencedlock
   # Discard the work. To avoid it, begin the transaction inside the hold, or use READ COMMITTED.
   class StaleSnapshot < LostOwnership; end
 
-  # The application's lock was not acquired, so no work has begun.
+  # The application's lock or its key is busy, so no work has begun.
   class NotAcquired < Error; end
 
   # This transaction and another one each wait for a key that the other has written under. Roll back, and retry the whole transaction.
   class CrossedKeys < Error; end
 
   # A hold with `require_check` ended although no statement was checked. Whatever its block has written was not fenced.
+  #
+  # It is also raised before the work if the guard was removed.
   class NothingChecked < Error; end
 
-  # A forwarded claim is missing, incomplete or of another lock, so no work has begun. Reject the request.
+  # A claim from elsewhere is missing, incomplete or of another lock, so no work has begun. Reject the request.
   class InvalidClaim < Error; end
 end

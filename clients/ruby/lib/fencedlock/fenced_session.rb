@@ -16,7 +16,7 @@ module Fencedlock
 
     def initialize(adapter)
       super
-      @is_sending = false
+      @is_sending = @is_test = false
       @scopes = TransactionScopes.new
       @has_enter = false
       @unchecked_claims = nil
@@ -48,8 +48,17 @@ module Fencedlock
     end
 
     # Active Record sends BEGIN only before the first statement, which may come from another thread or fiber.
-    def open_transaction
-      @adapter.lock.synchronize { @scopes.open unless in_transaction? }
+    def open_transaction(is_test: false)
+      @adapter.lock.synchronize do
+        next if in_transaction?
+
+        @is_test = is_test
+        @scopes.open
+      end
+    end
+
+    def in_test?
+      @is_test && @adapter.transaction_open?
     end
 
     def join_transaction
@@ -78,6 +87,7 @@ module Fencedlock
 
     def scopes_for(sql)
       check_statement(sql)
+      Claims.note_statement
       @adapter.materialize_transactions
       in_transaction? ? @scopes.join : @scopes.clear
 
@@ -93,17 +103,22 @@ module Fencedlock
     def register_statement(scopes, claims, sql)
       return false if claims.empty? || SqlText.without_rows?(sql)
 
+      examine(scopes)
       checks?(scopes, claims).tap { |is_checked| (is_checked ? scopes : scopes.reject(&:checked?)).each(&:count_statement) }
+    end
+
+    def examine(scopes)
+      scopes.grep(OutsideScope).each { |scope| scope.examine(self, @adapter.pool) } unless @adapter.preventing_writes?
     end
 
     # Active Record sends no write while it prevents them, and takes MySQL's `enter` for one.
     def checks?(scopes, claims)
-      Claims.checked(claims).any? && !@adapter.preventing_writes? && guarded?(scopes, claims)
+      !@adapter.preventing_writes? && (scopes.any? { |scope| scope.checked_in?(@adapter.pool) } || (Claims.checked(claims).any? && guarded?(claims)))
     end
 
     # A hold may also use a database without any guard, such as that of a job queue. Its guard may be installed later.
-    def guarded?(scopes, claims)
-      return true if @has_enter || scopes.any? { |scope| scope.checked_in?(@adapter.pool) }
+    def guarded?(claims)
+      return true if @has_enter
       return false if claims == @unchecked_claims
       return true if (@has_enter = enter_exists?)
 
@@ -181,9 +196,8 @@ module Fencedlock
     end
 
     def warn_of_raw_access
-      call_site = caller.find { |frame| !frame.start_with?(File.dirname(__FILE__), '<internal:') }
       Log.warn_once('raw_connection was called in a hold but outside a transaction, so writes through it are not fenced. ' \
-                    "Use Fencedlock.with_raw_connection at #{call_site}")
+                    "Use Fencedlock.with_raw_connection at #{ApplicationCode.call_site}")
     end
 
     def select_value(sql)

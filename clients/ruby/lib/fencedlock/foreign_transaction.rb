@@ -96,7 +96,7 @@ module Fencedlock
       def enter(claims)
         if (checked = Claims.checked(claims)).any?
           require_fresh_snapshot(checked)
-          @run.call('CALL fencedlock.enter(@fencedlock_claim)')
+          @run.call(MysqlMustChange::OWN_CALL)
         end
         true
       end

@@ -8,6 +8,8 @@ module Fencedlock
     POSTGRES = { 'FL002' => :not_owner, 'FL004' => :fence_moved, '3F000' => :no_guard, '42883' => :no_guard }.freeze
     # A user without privileges on a missing procedure gets 1370.
     MYSQL = { 30_002 => :not_owner, 30_004 => :fence_moved, 1049 => :no_guard, 1305 => :no_guard, 1370 => :no_guard }.freeze
+    # The codes with which a server or a pooler closes a connection. The driver's own errors have none.
+    CLOSED = [nil, '08P01', '57P01', '57P02', '57P05', 1927, 2006, 2013, 4031].freeze
     # With MariaDB's snapshot isolation, a row has changed since the transaction began.
     MYSQL_RECORD_CHANGED = 1020
     STALE_SNAPSHOT_REMEDY = "#{MustChange::PREFIX}the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED".freeze
@@ -16,6 +18,10 @@ module Fencedlock
       # Returns :not_owner, :fence_moved, :no_guard or nil.
       def kind(error)
         fence_conflict?(error) ? :not_owner : MYSQL[mysql_number(error)] || POSTGRES[sqlstate(error)]
+      end
+
+      def connection_lost?(error)
+        (error.is_a?(ActiveRecord::StatementInvalid) || error.is_a?(ActiveRecord::ConnectionNotEstablished)) && CLOSED.include?(code(error))
       end
 
       def fence_conflict?(error)

@@ -6,12 +6,12 @@ require 'socket'
 module Fencedlock
   # Acquires the application's lock and takes its fence. `Fencedlock.hold` yields one.
   class Hold
-    def initialize(name, keys, lock, database, require_check:)
-      @name = name
+    def initialize(guard, keys, lock, require_check:, allow_procedures:)
+      @guard = guard
       @keys = keys
       @lock = lock
-      @database = database
       @require_check = require_check
+      @allow_procedures = allow_procedures
     end
 
     # namespace/lock=epoch@holder, on one line for each key, or "" if fencing is off.
@@ -21,7 +21,7 @@ module Fencedlock
 
     # Restarts each key's `keyRetention`, or raises LostOwnership. It does not extend the application's lock.
     def extend_retention
-      claims.each { |claim| @database.call(:extend_key, @name, claim) }
+      claims.each { |claim| @guard.call(:extend_key, claim) }
       nil
     end
 
@@ -35,21 +35,20 @@ module Fencedlock
       raise ArgumentError, 'check needs a function that runs SQL, such as connection.method(:query), and a block' unless run.respond_to?(:call) && work
 
       text = Claims.text(@scopes)
-      transaction = @own.last.database.foreign_transaction(run)
+      transaction = @own.last.guard.database.foreign_transaction(run)
       return yield if text.empty? || transaction.nil?
 
       @scopes.each(&:count_statement)
       transaction.check(text, &work)
     end
 
-    # A fiber that already holds the key keeps its claim, even one that is no longer current.
+    # A fiber that already holds the key calls the lock, and keeps its claim, even one that is no longer current.
     def run(ordered:, &work) # :nodoc:
       raise ArgumentError, 'a hold needs a block' unless work
 
-      # The guard of an ordered token does not tell how a hold has ended.
-      @states = ClaimStates.new(@name, @database) unless ordered
+      @is_ordered = ordered
       find_running_holds
-      return reenter(&work) if @missing.empty?
+      return acquire(work) { [] } if @missing.empty?
       return without_fence(&work) if Fencedlock.config.fencing == :off
 
       ordered ? with_token(&work) : with_ticket(&work)
@@ -59,7 +58,7 @@ module Fencedlock
 
     # `@own` gets one scope for each key, beginning with those that are held already.
     def find_running_holds
-      @own = @keys.filter_map { |key| Claims.scopes.find { |scope| scope.reentered_by?([@name, key]) } }
+      @own = @keys.filter_map { |key| Claims.scopes.find { |scope| scope.reentered_by?([@guard.name, key]) } }
       @missing = @keys - @own.map { |scope| scope.lock_and_key.last }
     end
 
@@ -67,45 +66,44 @@ module Fencedlock
       @own.map(&:claim).reject(&:empty?)
     end
 
-    # The outer hold logs the warning.
-    def reenter
-      @scopes = Claims.scopes
-      @require_check ? IdleHold.watch(@own.last, require_check: true) { yield self } : yield(self)
+    def transaction
+      @guard.database.transaction
     end
 
     def without_fence(&work)
-      OffMode.check(@database, @name)
-      @database.check_own_transaction(@name, @missing)
-      acquire(work) { @missing.map { '' } }
+      OffMode.check(@guard.database, @guard.name)
+      transaction.check(@guard.name, @missing)
+      acquire(work) { @missing.map { Guard::Grant.new('') } }
     end
 
     # Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor.
+    # A waiting lock needs one only after a hold that has never ended.
     def with_ticket(&work)
-      @database.check_own_transaction(@name, @missing)
-      ticket = @database.call(:ticket, @name)
+      transaction.check(@guard.name, @missing)
+      ticket = (@guard.ticket unless @lock.waits?)
       acquire(work) do
-        until (taken = @database.take_keys(@name, Integer(ticket), @missing))
-          ticket = @database.call(:ticket, @name)
+        while (answer = @guard.take(@missing, ticket, waits: @lock.waits?)).is_a?(Integer)
+          ticket = answer
           clear_query_caches
           break unless @lock.owned?
         end
-        taken
+        answer if answer.is_a?(Array)
       end
     end
 
     def with_token(&work)
-      floor = @database.call(:floor, @name)
+      floor = @guard.call(:floor)
       holder = "#{Socket.gethostname}_#{SecureRandom.uuid}"
       acquire(work) do |token|
         raise ArgumentError, "an ordered lock must provide its token as an Integer, not a #{token.class}" unless token.is_a?(Integer)
 
-        claim = @database.take(:take, @name, Integer(floor), token, holder)
-        floor = @database.call(:floor, @name) unless claim
-        claim && [claim]
+        grant = @guard.take_ordered(Integer(floor), token, holder)
+        floor = @guard.call(:floor) unless grant
+        grant && [grant]
       end
     end
 
-    # Runs `work` under the lock, with the claims that the block returns. If that is nil, releases the lock and starts again.
+    # Runs `work` under the lock, with the grants that the block returns. If that is nil, releases the lock and starts again.
     def acquire(work)
       result = nil
       must_acquire = true
@@ -114,52 +112,43 @@ module Fencedlock
         must_acquire = false
         clear_query_caches
         synchronize do |token|
-          taken = yield token
-          must_acquire = taken.nil?
-          result = enter(taken, work) if taken
+          grants = yield token
+          must_acquire = grants.nil?
+          result = enter(grants, work) if grants
         end
       end
       result
     end
 
     def synchronize(&block)
-      @lock.synchronize(uncommitted: -> { @scopes && @database.transaction_open? }, &block)
+      @lock.synchronize(&block)
+    rescue Exception => e # rubocop:disable Lint/RescueException
+      error = @ending&.fail_with(e, @lock.release_error) || e
+      error.equal?(e) ? raise : raise(error, cause: @lock.release_error)
     ensure
-      note_clean_end(false) if @lock.failed?
+      @ending&.after_release
     end
 
-    def enter(taken, work)
+    def enter(grants, work)
+      report_removal if grants.any? { |grant| grant.mode == Guard::REMOVED }
       clear_query_caches
-      defers_reads = @states&.defers_reads?(taken.first)
-      @added = @missing.zip(taken).map { |key, claim| Scope.new(claim, [@name, key], @database, defers_reads:) }
-      @own += @added
-      run_in_scopes(work)
+
+      added = @missing.zip(grants).map { |key, grant| HoldScope.new(grant, @guard, key, allow_procedures: @allow_procedures) }
+      @own += added
+      @ending = Ending.new(@guard, added, @own.last, require_check: @require_check, is_ordered: @is_ordered)
+      @ending.run { Scope.enter(added) { run_work(work) } }
     end
 
-    def run_in_scopes(work)
-      records = @database.enrolled_records
-      Scope.enter(@added) do
-        @scopes = Claims.scopes
-        @database.join_transaction
-        IdleHold.watch(@added.last, require_check: @require_check) { work.call(self) }
-      end
-    rescue Exception # rubocop:disable Lint/RescueException
-      records = nil
-      raise
-    ensure
-      finish(records) unless Thread.current.status == 'aborting'
+    def run_work(work)
+      @scopes = Claims.scopes
+      transaction.join
+      work.call(self)
     end
 
-    # `records` is the number of enrolled records at the start of the hold, or nil if its work has failed.
-    def finish(records)
-      return unless @states&.ends_cleanly?(@added)
-
-      @database.keep_claims(@added) if records && !claim.empty? && @database.enrolled_records > records
-      note_clean_end(true)
-    end
-
-    def note_clean_end(is_clean)
-      @added&.each { |scope| scope.ended_cleanly = is_clean }
+    def report_removal
+      message = format(Guard::WAS_REMOVED, @guard.name)
+      Log.warn_once(message)
+      raise NothingChecked, message if @require_check
     end
 
     # A cached result from before the take would hide the previous owner's writes, or answer for a lock that is acquired with SELECT.

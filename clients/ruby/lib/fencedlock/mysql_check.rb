@@ -102,9 +102,7 @@ module Fencedlock
 
     def enter(claims)
       reject_driver_reconnect
-      @sent = @entered = nil
-      pin
-      @adapter.execute(format(ENTER, SqlText.mysql_literal(claims)), Session::LABEL)
+      call_enter(claims)
       @sent = @entered = claims
       @is_surely_open = !@has_raw_access
     end

@@ -1,11 +1,16 @@
 # frozen_string_literal: true
 
 module Fencedlock
-  # The part of MysqlSession that looks for an enforcing guard when fencing is off.
+  # The part of MysqlSession that looks for a guard without calling it: when fencing is off, and for a lock without keys.
   module MysqlOffMode
     def may_skip_fence?(name)
       guards, triggers = [OffMode::MYSQL_GUARDS, OffMode::MYSQL_TRIGGERS].map { |sql| sql.sub('?') { @adapter.quote(name) } }
       confirmed_if_readable?(guards) || (select_value(triggers) == 1 && !refuses_transactions?(name))
+    end
+
+    # Like the question for fencing off, but a guard that only observes counts too. It is also true if this user cannot rule one out.
+    def triggers?(lock)
+      select_value(OffMode::MYSQL_TRIGGERS.sub(OffMode::MYSQL_ENFORCES, 'true').sub('?') { SqlText.mysql_literal(lock) }) != 1
     end
 
     private
@@ -14,9 +19,7 @@ module Fencedlock
     def refuses_transactions?(name)
       return false unless enter_exists?
 
-      @sent = nil
-      pin
-      @adapter.execute("CALL fencedlock.enter(#{SqlText.mysql_literal("#{name}=0@0-0000000000000000-checked")})", Session::LABEL)
+      call_enter("#{name}=0@0-0000000000000000-checked")
       false
     rescue ActiveRecord::StatementInvalid => e
       GuardErrors.kind(e) == :not_owner || raise

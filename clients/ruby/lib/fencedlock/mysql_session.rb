@@ -52,9 +52,11 @@ module Fencedlock
       end
     end
 
-    # For a scope of an open transaction. MySQL does not show whether a trigger has locked the key.
-    def key_locked?(scope)
-      scope.checked? && scope.statements.positive?
+    # The driver closes a connection whose statement is interrupted.
+    def recover
+      @adapter.verify!
+    rescue ActiveRecord::ActiveRecordError
+      nil
     end
 
     def foreign_transaction
@@ -130,7 +132,10 @@ module Fencedlock
 
     # The caller may write, so an open transaction keeps them.
     def scopes_for_raw_access
-      scopes_for('').tap { |scopes| @scopes.add_sent(scopes) if in_transaction? }
+      scopes = scopes_for('')
+      @scopes.add_sent(scopes) if in_transaction?
+      checked { examine(scopes) }
+      scopes
     end
 
     # Nothing may follow the statement, because Active Record reads the driver's `last_id` afterwards. The next statement removes the claim.

@@ -21,10 +21,11 @@ module Fencedlock
       select count(*) = 0 from fencedlock.guards g left join fencedlock.openings o on o.guard = g.id
        where g.lock_name = cast(? as binary) and not g.is_removed and o.guard is null
     SQL
-    MYSQL_TRIGGERS = <<~SQL
+    MYSQL_ENFORCES = "locate('declare exit handler', action_statement) = 0"
+    MYSQL_TRIGGERS = <<~SQL.freeze
       select not exists (
           select 1 from information_schema.triggers
-           where left(trigger_name, 11) = 'fencedlock_' and trigger_schema <> 'fencedlock' and locate('declare exit handler', action_statement) = 0
+           where left(trigger_name, 11) = 'fencedlock_' and trigger_schema <> 'fencedlock' and #{MYSQL_ENFORCES}
              and (locate('call fencedlock.', action_statement) > 0 or locate(cast(concat(?, '=') as binary), cast(action_statement as binary)) > 0))
         and ((select max(sees_triggers and scope = '') or max(sees_triggers and database() like scope) and min(sees_triggers) from (
           select scope, max(privilege_type = 'TRIGGER') as sees_triggers from (

@@ -1,36 +1,15 @@
 # frozen_string_literal: true
 
 require_relative 'fenced_session'
-require_relative 'lock_functions'
+require_relative 'pipeline'
+require_relative 'postgres_calls'
 
 module Fencedlock
   # On PostgreSQL the claim is local to a transaction, so it never reaches the next user of a connection, also behind PgBouncer.
   class PostgresSession < FencedSession
-    ENTER_EXISTS = 'SELECT count(*) > 0 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace ' \
-                   "WHERE n.nspname = 'fencedlock' AND p.proname = 'enter' AND has_schema_privilege(n.oid, 'usage')"
-    KEY_LOCKED = "SELECT EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND mode = 'ShareLock' AND granted AND objsubid = 1 " \
-                 'AND (classid::bigint << 32 | objid::bigint) = pg_catalog.hashtextextended(%s, 0))'
-    # A guard that does not know the setting extends the key instead, and refuses a lost claim.
-    CLAIM_STATE = "WITH asked AS (SELECT set_config('fencedlock.claim_state', 'unknown', true)), answered AS (SELECT fencedlock.extend_key(%s) FROM asked) " \
-                  "SELECT current_setting('fencedlock.claim_state') FROM answered"
-    # Returns null if another take has one of the named locks.
-    TAKE_UNLESS_CROSSED = 'SELECT (SELECT fencedlock.take_checked(%<take>s) WHERE (SELECT bool_and(pg_try_advisory_xact_lock(hashtextextended(pair, 0))) ' \
-                          "FROM unnest(string_to_array(%<pairs>s, ',')) pair))"
+    include PostgresCalls
+
     TEXT_DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use Active Record's transaction API"
-
-    def call(function, arguments)
-      sql = statement_for(function, arguments)
-      @adapter.transaction(isolation: :read_committed) { select_value(sql) }
-    end
-
-    def may_skip_fence?(name)
-      select_value(OffMode::POSTGRES.sub('$1') { @adapter.quote(name) }) == true
-    end
-
-    # True if a take would wait for a transaction that has the scope's claim.
-    def key_locked?(scope)
-      select_value(format(KEY_LOCKED, SqlText.postgres_literal(scope.claim))) == true
-    end
 
     def foreign_transaction
       ForeignTransaction::Postgres
@@ -38,6 +17,15 @@ module Fencedlock
 
     def in_transaction?
       @adapter.transaction_open? || [::PG::PQTRANS_INTRANS, ::PG::PQTRANS_INERROR].include?(status)
+    end
+
+    # After an interruption, the connection may still run a statement.
+    def busy?
+      super || status == ::PG::PQTRANS_ACTIVE
+    end
+
+    def recover
+      @adapter.fencedlock_driver.extend(Pipeline).fencedlock_cancel if status == ::PG::PQTRANS_ACTIVE
     end
 
     # Rejecting the call outside a transaction would break gems that write no rows, such as Action Cable's adapter.
@@ -50,15 +38,6 @@ module Fencedlock
     end
 
     private
-
-    def statement_for(function, arguments)
-      case function
-      when :claim_state then format(CLAIM_STATE, quote_list(arguments))
-      when :take_unless_crossed then format(TAKE_UNLESS_CROSSED, take: quote_list(arguments.first(3)), pairs: @adapter.quote(arguments.last))
-      # Active Record would warn about the unknown type `void`.
-      else "SELECT fencedlock.#{function}(#{quote_list(arguments)})::text"
-      end
-    end
 
     def check_statement(sql)
       return if Claims.text(Claims.scopes).empty?
@@ -80,32 +59,73 @@ module Fencedlock
       # A failed transaction accepts only a rollback. Maintenance writes no rows, and may be unable to run in a transaction.
       return without_check(&statement) if status == ::PG::PQTRANS_INERROR || SqlText::MAINTENANCE.match?(code)
 
-      is_checked = register_statement(scopes, claims, sql)
-      within_transaction { is_checked ? with_check(scopes, claims, code, &statement) : send_claims(claims, &statement) }
+      check = (check_sql(scopes, claims) if register_statement(scopes, claims, sql))
+      return pipeline(check || claims_sql(claims), &statement) if !in_transaction? && pipelines?(code)
+
+      within_transaction { check ? with_check(scopes, claims, check, code, &statement) : with_setting(claims, code, &statement) }
+    rescue ActiveRecord::StatementInvalid => e
+      # After a purge, the shared `enter` lets the hold go on.
+      scopes.grep(HoldScope).each(&:forget_guard) if GuardErrors.kind(e) == :no_guard && e.message.include?('fencedlock')
+      raise
     end
 
-    def with_check(scopes, claims, code, &statement)
+    def with_check(scopes, claims, check, code, &statement)
       @adapter.materialize_transactions
       # Active Record does not notice that SQL text or the driver has ended its transaction.
       raise Error, TEXT_DROPS_CLAIM if status == ::PG::PQTRANS_IDLE
+      return sending(&statement) if @entered == claims && !@has_raw_access
 
-      if @entered != claims || @has_raw_access
-        enter(claims)
-        @scopes.keep(scopes)
-      end
+      @sent = nil
+      keeping(scopes) { after(check, code, &statement) }.tap { @entered = @sent = claims }
+    ensure
       # A later statement of the text may roll back to a savepoint.
-      @entered = nil if SqlText::SEVERAL.match?(code)
+      @entered = @sent = nil if SqlText::SEVERAL.match?(code)
+    end
+
+    # The transaction keeps the scopes unless the guard refuses them.
+    def keeping(scopes)
+      yield
+    rescue ActiveRecord::StatementInvalid => e
+      is_refused = GuardErrors.kind(e) == :not_owner
+      raise
+    ensure
+      @scopes.keep(scopes) unless is_refused
+    end
+
+    # Unlike set_config, SET LOCAL takes no snapshot. Any statement but a query or a write may undo it.
+    def with_setting(claims, code, &statement)
+      is_plain = SqlText::PLAIN.match?(code)
+      return sending(&statement) if is_plain && @sent == claims && !@has_raw_access
+
+      @adapter.materialize_transactions
+      @entered = @sent = nil
+      after("SET LOCAL fencedlock.claim = #{SqlText.postgres_literal(claims)}", code, &statement).tap { @sent = (claims if is_plain) }
+    end
+
+    # Runs the statement after the library's own, in the open transaction.
+    def after(sql, code, &statement)
+      return pipeline(sql, &statement) if pipelines?(code)
+
+      @adapter.execute(sql, LABEL)
       sending(&statement)
     end
 
-    def enter(claims)
-      (@lock_functions ||= LockFunctions.new(@adapter)).enter(claims)
-      @entered = @sent = claims
+    # Since Rails 7.1, the adapter connects or reconnects only for a statement, which must not be the one that carries the claim.
+    def pipelines?(code)
+      @adapter.__send__(:valid_raw_connection) if @adapter.respond_to?(:valid_raw_connection, true)
+      SqlText::PLAIN.match?(code) && @adapter.fencedlock_driver.respond_to?(:enter_pipeline_mode)
+    end
+
+    def pipeline(sql, &statement)
+      @adapter.fencedlock_driver.extend(Pipeline).fencedlock_preceding(sql) { sending(&statement) }
     end
 
     # A failed transaction commits nothing.
     def enter_before_commit(claims)
-      enter(claims) if status == ::PG::PQTRANS_INTRANS
+      return unless status == ::PG::PQTRANS_INTRANS
+
+      @adapter.execute(check_sql(@scopes.sent | @scopes.unchecked, claims), LABEL)
+      @entered = @sent = claims
     end
 
     def code_of(sql)
@@ -117,23 +137,12 @@ module Fencedlock
       yield
     end
 
-    def enter_exists?
-      select_value(ENTER_EXISTS) == true
-    end
-
     # COMMIT runs the deferred triggers of earlier statements, so it needs all their claims.
     def commit(&statement)
       return yield if @scopes.all.empty? || status != ::PG::PQTRANS_INTRANS
 
       claims = Claims.join(@scopes.all)
-      claims.empty? || claims == @sent ? yield : send_claims(claims, &statement)
-    end
-
-    # It is repeated for each statement, because a rollback to a savepoint can undo it. Unlike set_config, SET LOCAL takes no snapshot.
-    def send_claims(claims, &statement)
-      @adapter.execute("SET LOCAL fencedlock.claim = #{SqlText.postgres_literal(claims)}", LABEL)
-      @sent = claims
-      without_check { sending(&statement) }
+      claims.empty? || claims == @sent ? yield : with_setting(claims, 'COMMIT', &statement)
     end
 
     def within_transaction(&block)

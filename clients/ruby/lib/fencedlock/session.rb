@@ -12,14 +12,25 @@ module Fencedlock
     end
 
     # Runs the block, which sends `sql`. `label` is Active Record's name for the statement.
-    def run(_sql, _label)
+    def run(_sql, label)
+      forwarded = Claims.scopes.find(&:forwarded?) unless %w[SCHEMA TRANSACTION].include?(label)
+      raise Guard::Missing, format(Guard::MISSING, forwarded.lock) if forwarded
+
       yield
     end
 
     # Calls a function of the guard, and commits. The connection must not be in a transaction.
-    def call(_function, _arguments)
+    def call(*)
       raise Error, "#{@adapter.adapter_name} cannot be fenced: use PostgreSQL, MySQL or MariaDB. #{OFF_HINT}"
     end
+
+    def begin_hold(*) = call
+
+    # Runs the script that installs a guard.
+    def install(_sql); end
+
+    # Makes the connection usable again after a call was interrupted.
+    def recover; end
 
     def may_skip_fence?(_name)
       true
@@ -28,6 +39,12 @@ module Fencedlock
     def in_transaction?
       false
     end
+
+    # True if a call of the guard needs another connection.
+    def busy? = in_transaction?
+
+    # True inside the transaction that Rails puts around a test.
+    def in_test? = false
 
     # The scopes of the open transaction.
     def transaction_scopes
@@ -47,7 +64,7 @@ module Fencedlock
       yield body
     end
 
-    def open_transaction; end
+    def open_transaction(is_test: false); end
 
     def join_transaction; end
 

@@ -30,6 +30,24 @@ class RedisLock
   end
 end
 
+# The test is the lock.
+class RemoteLock
+  def initialize(socket)
+    @socket = socket
+  end
+
+  def acquire = ask('acquire') == 'yes'
+
+  def release = ask('release') == 'ok' || raise('the lock has expired')
+
+  private
+
+  def ask(line)
+    @socket.write("#{line}\n")
+    @socket.gets(chomp: true) or raise Session::Closed
+  end
+end
+
 class Session
   class Closed < StandardError; end
 
@@ -47,7 +65,7 @@ class Session
   def serve
     Dir.mktmpdir do |directory|
       command, *arguments = read
-      command == 'attach' ? attach : connect(*arguments, directory)
+      command == 'attach' ? attach : connect(directory, *arguments)
       block('')
     ensure
       close
@@ -58,8 +76,9 @@ class Session
 
   private
 
-  def connect(access, port, database, size, route, directory)
+  def connect(directory, access, port, database, size, route, take_port = nil)
     server = { host: '127.0.0.1', port:, database:, pool: size, prepared_statements: route == 'direct' }
+    server[:fencedlock_take] = { port: take_port } if take_port
     config = {
       'rails' => { adapter: 'postgresql', username: 'shop', password: 'shop', sslmode: 'disable', **server },
       'rails-mysql' => { adapter: 'mysql2', username: database, encoding: 'utf8mb4', **server },
@@ -119,6 +138,9 @@ class Session
   def command(words, current)
     case words
     in ['hold', kind, name, key] then hold(kind, name, key) { |inner| block(inner.claim, inner) }
+    in ['hold-procedures', kind, name, key] then hold(kind, name, key, allow_procedures: true) { |inner| block(inner.claim, inner) }
+    in ['revoke', name, key] then Fencedlock.revoke(name, key, database: @model)
+    in ['install', name, *role] then Fencedlock.install(name, worker_role: role.first, database: @model)
     in ['claim', hex] then Fencedlock.with_claim(decode(hex)) { block('', current) }
     in ['forwarded', name, kind, *hex] then Fencedlock.forwarded(name, hex.first && decode(hex.first), triggers: kind == 'triggers') { block('', current) }
     in ['begin'] then @pool.with_connection { |connection| connection.transaction { block('', current) } }
@@ -129,15 +151,33 @@ class Session
     in ['copy', *row] then copy(row)
     in ['prepare', sql] then @prepared = sql
     in ['run'] then run_prepared
-    in ['other', sql] then Thread.new { query(sql) }.value
-    in ['spawn', sql] then @spawned = Fencedlock.inherit { execute(sql) }
-    in ['propagate', sql] then @spawned = Fencedlock.propagate { execute(sql) }
-    in ['spawn-hold', kind, name, key, sql] then @spawned = Fencedlock.propagate { hold(kind, name, key) { execute(sql) } }
-    in ['join'] then Thread.new(&@spawned).value
+    in ['other', sql] then Fencedlock.detach { Thread.new { query(sql) } }.value
+    in ['spawn', sql] then spawn { execute(sql) }
+    in ['spawn-running', first, second] then spawn(-> { execute(first) }) { execute(second) }
+    in ['propagate', sql] then spawn(&Fencedlock.propagate { execute(sql) })
+    in ['spawn-hold', kind, name, key, sql] then spawn(&Fencedlock.propagate { hold(kind, name, key) { execute(sql) } })
+    in ['join'] then @spawned.call
     in ['extend'] then current.extend_retention
     in ['lose', name, key] then open_loss(name, key == '*' ? nil : key)
     in ['lose-end'] then close_loss
     end
+  end
+
+  # The thread runs `first` at once, and the block at `join`.
+  def spawn(first = nil)
+    started = Queue.new
+    gate = Queue.new
+    thread = Thread.new do
+      first&.call
+      started.close
+      gate.pop
+      yield
+    ensure
+      started.close
+    end
+    started.pop
+    @spawned = -> { gate.close && thread.value }
+    nil
   end
 
   def decode(hex) = [hex].pack('H*').force_encoding(Encoding::UTF_8)
@@ -166,11 +206,15 @@ class Session
     nil
   end
 
-  def hold(kind, name, key, &block)
-    return Fencedlock.hold_ordered(name, row_lock(key), database: @model, &block) if kind == 'ordered'
-    return Fencedlock.hold(name, key.split(','), RedisLock.new(key[/[^,]*/]), database: @model, &block) if kind == 'several'
-
-    Fencedlock.hold(name, key, kind == 'row' ? row_lock(key) : RedisLock.new(key), database: @model, &block)
+  def hold(kind, name, key, **options, &block)
+    options[:database] = @model
+    case kind
+    when 'ordered' then Fencedlock.hold_ordered(name, row_lock(key), **options, &block)
+    when 'several' then Fencedlock.hold(name, key.split(','), RedisLock.new(key[/[^,]*/]), **options, &block)
+    when 'row' then Fencedlock.hold(name, key, row_lock(key), **options, &block)
+    when 'redis' then Fencedlock.hold(name, key, RedisLock.new(key), **options, &block)
+    else Fencedlock.hold(name, key, RemoteLock.new(@socket), waits: kind == 'remote-waiting', **options, &block)
+    end
   end
 
   # A lock that takes a block. Like Redlock's, it yields false if it is busy.

@@ -13,3 +13,7 @@ production: &databases
     database: ":memory:"
 
 test: *databases
+
+# Rails migrates each database of an environment, so this one has only one.
+development:
+  url: <%= ENV.fetch("SHOP_URL") %>

@@ -12,6 +12,7 @@ module Shop
     config.load_defaults Rails::VERSION::STRING.to_f
     config.root = File.expand_path('..', __dir__)
     config.eager_load = false
+    config.active_record.schema_format = ENV.fetch('SCHEMA_FORMAT', 'ruby').to_sym
     config.secret_key_base = SecureRandom.hex
   end
 end

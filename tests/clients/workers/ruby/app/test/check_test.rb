@@ -28,8 +28,7 @@ class CheckTest < ActiveSupport::TestCase
   end
 
   test 'a stale write lands only without the check' do
-    hold do |fence|
-      take_over
+    after_takeover do |fence|
       assert_raises(LOST) { transaction { write(fence, 'stale') } }
       @sql.call('rollback')
       transaction { @sql.call(insert('unchecked')) }

@@ -10,9 +10,18 @@ class CheckedTest < ActiveSupport::TestCase
 
   def connection = Item.connection
 
+  # On PostgreSQL, a check travels with its statement and is not logged.
+  module CountedChecks
+    def fencedlock_preceding(sql)
+      ActiveSupport::Notifications.instrument('check.test', sql:)
+      super
+    end
+  end
+  Fencedlock::Pipeline.prepend(CountedChecks)
+
   def checks(&block)
     statements = []
-    ActiveSupport::Notifications.subscribed(->(*, payload) { statements << payload[:sql] }, 'sql.active_record', &block)
+    ActiveSupport::Notifications.subscribed(->(*, payload) { statements << payload[:sql] }, /\A(sql.active_record|check.test)\z/, &block)
     statements.grep(/fencedlock\.(enter|"lock:\h+:enter")/).size
   end
 
@@ -33,11 +42,8 @@ class CheckedTest < ActiveSupport::TestCase
 
   test 'with_raw_connection is checked' do
     write = ->(note) { Fencedlock.with_raw_connection { |raw| create('nested') && raw.query(insert(note)) } }
-    hold do
-      write.call('held')
-      take_over
-      assert_raises(LOST) { write.call('stale') }
-    end
+    hold { write.call('held') }
+    after_takeover { assert_raises(LOST) { write.call('stale') } }
     assert_equal %w[nested held], rows.map(&:first)
   end
 
@@ -68,7 +74,7 @@ class CheckedTest < ActiveSupport::TestCase
   end
 
   test 'another pool of the guarded database is checked' do
-    hold { take_over && assert_raises(LOST) { ArchivedItem.create!(run: key) } }
+    after_takeover { assert_raises(LOST) { ArchivedItem.create!(run: key) } }
     assert_empty rows
   end
 
@@ -110,7 +116,9 @@ class CheckedTest < ActiveSupport::TestCase
         assert_equal [1, nil], state.call
         assert_raises(Interrupt) { ActiveSupport::Notifications.subscribed(interrupt, 'sql.active_record') { connection.execute(insert('interrupted')) } }
         assert_equal [1, nil], state.call
-        take_over && assert_raises(LOST) { connection.execute(insert('stale')) }
+      end
+      after_takeover do
+        assert_raises(LOST) { connection.execute(insert('stale')) }
         assert_equal [1, nil], state.call
       end
       assert_equal ['held'], rows.map(&:first)
@@ -140,14 +148,15 @@ class CheckedTest < ActiveSupport::TestCase
 
     test 'a statement is checked after a procedure has committed' do
       connection.execute("create procedure commit_#{key}() commit")
-      assert_raises(LOST) { hold { Item.transaction { create('held') && connection.execute("call commit_#{key}()").then { take_over } && create('stale') } } }
+      work = -> { Item.transaction { create('held') && connection.execute("call commit_#{key}()").then { take_over } && create('stale') } }
+      assert_raises(LOST) { hold(allow_procedures: true) { work.call } }
       assert_equal ['held'], rows.map(&:first)
     end
 
     test 'a statement is checked after an error has rolled its transaction back' do
       connection.execute("create procedure fail_#{key}() begin rollback; signal sqlstate '45000'; end")
       fail_and_write = -> { assert_raises(ActiveRecord::StatementInvalid) { connection.execute("call fail_#{key}()") } && take_over && create('stale') }
-      assert_raises(LOST) { hold { Item.transaction { create('undone') && fail_and_write.call } } }
+      assert_raises(LOST) { hold(allow_procedures: true) { Item.transaction { create('undone') && fail_and_write.call } } }
       assert_empty rows
     end
 
@@ -181,9 +190,22 @@ class CheckedTest < ActiveSupport::TestCase
     if Item.connection.mariadb?
       test 'a write with settings of its own is checked' do
         create('first')
-        hold { take_over && assert_raises(LOST) { connection.execute("set statement sql_notes = 1 for delete from items where run = '#{key}'") } }
+        after_takeover { assert_raises(LOST) { connection.execute("set statement sql_notes = 1 for delete from items where run = '#{key}'") } }
         assert_equal [['first', '']], rows
       end
+    end
+
+    test 'a procedure needs the permission of each hold and claim around it' do
+      call = -> { connection.execute("call add_item('#{key}', 'called')") }
+      hold(allow_procedures: true) do |fence|
+        call.call
+        hold_other { assert_includes assert_raises(Fencedlock::Error, &call).message, 'allow_procedures' }
+        elsewhere do |other|
+          Fencedlock.with_claim(fence.claim) { assert_raises(Fencedlock::Error) { other.execute('call missing()') } }
+          Fencedlock.forwarded(REPORT, fence.claim, allow_procedures: true) { other.execute("call add_item('#{key}', 'forwarded')") }
+        end
+      end
+      assert_equal %w[called forwarded], notes
     end
 
     test 'a migration is rejected in a hold' do

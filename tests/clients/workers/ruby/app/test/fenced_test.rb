@@ -21,10 +21,7 @@ class FencedTest < ActiveSupport::TestCase
       ->(_) { items.create_or_find_by!(note: 'new') }
     ]
     id = create('first').id
-    hold do
-      take_over
-      writes.each { |write| assert_raises(LOST) { write.call(Item.find(id)) } }
-    end
+    after_takeover { writes.each { |write| assert_raises(LOST) { write.call(Item.find(id)) } } }
     assert_equal [['first', '']], rows
     writes.each { |write| assert write.call(create('unfenced')) }
   end
@@ -71,7 +68,7 @@ class FencedTest < ActiveSupport::TestCase
   test 'a transaction keeps a claim that was only used in a savepoint that was rolled back' do
     assert_raises(LOST) do
       Item.transaction do
-        Item.transaction(requires_new: true) { hold { items.count && take_over } && raise(ActiveRecord::Rollback) }
+        Item.transaction(requires_new: true) { assert_raises(LOST) { hold { items.count && take_over } } && raise(ActiveRecord::Rollback) }
         create('stale')
       end
     end
@@ -80,10 +77,7 @@ class FencedTest < ActiveSupport::TestCase
 
   test 'a refusal in a savepoint is reported as lost ownership and keeps the connection' do
     connection = Item.connection
-    hold do
-      take_over
-      assert_raises(LOST) { Item.transaction { Item.transaction(requires_new: true) { create('stale') } } }
-    end
+    after_takeover { assert_raises(LOST) { Item.transaction { Item.transaction(requires_new: true) { create('stale') } } } }
     create('web')
     assert_equal [[['web', '']], connection], [rows, Item.connection]
   end
@@ -93,7 +87,7 @@ class FencedTest < ActiveSupport::TestCase
     assert_raises(LOST) do
       Item.transaction do
         create('before', on_commit: -> { callbacks << :commit }, on_rollback: -> { callbacks << :rollback })
-        hold { take_over && assert_raises(LOST) { items.update_all(note: 'stale') } }
+        after_takeover { assert_raises(LOST) { items.update_all(note: 'stale') } }
       end
     end
     assert_equal [[], [:rollback]], [rows, callbacks]
@@ -108,8 +102,8 @@ class FencedTest < ActiveSupport::TestCase
   test 'after_commit and after_rollback are refused after a lost hold, even if their transaction has no statement' do
     item = create('first')
     item.on_commit = item.on_rollback = -> { create('stale') }
-    assert_raises(LOST) { Item.transaction { hold { item.save! && take_over } } }
-    assert_raises(LOST) { Item.transaction { hold { item.save! && take_over } && raise(ActiveRecord::Rollback) } }
+    assert_raises(LOST) { Item.transaction { after_takeover { item.save! } } }
+    assert_raises(LOST) { Item.transaction { after_takeover { item.save! } && raise(ActiveRecord::Rollback) } }
     create('web')
     assert_equal %w[first web], rows.map(&:first)
   end
@@ -119,7 +113,7 @@ class FencedTest < ActiveSupport::TestCase
     item.on_commit = -> { create('stale') }
     assert_raises(LOST) do
       Item.transaction(isolation: :read_committed) do
-        hold { item.save! && take_over }
+        after_takeover { item.save! }
         hold_other { nil }
       end
     end
@@ -172,14 +166,14 @@ class FencedTest < ActiveSupport::TestCase
     connection = Item.connection
     write = ->(note) { connection.execute(insert(note)) }
     key
-    claim = hold { |fence| connection.begin_transaction && Thread.new { write.call('plain') }.join && fence.claim }
+    claim = hold { |fence| connection.begin_transaction && unrelated { write.call('plain') }.join && fence.claim }
     connection.commit_transaction
-    other = hold do
+    other = nil
+    after_takeover do
       connection.begin_transaction
-      take_over
-      assert_raises(LOST) { Thread.new { hold_other(database: ArchivedItem) { write.call('stale') } }.tap { _1.report_on_exception = false }.join }
+      assert_raises(LOST) { unrelated { hold_other(database: ArchivedItem) { write.call('stale') } }.join }
       connection.rollback_transaction
-      Thread.new { hold_other(database: ArchivedItem) { |fence| write.call('bystander').then { fence.claim } } }.value
+      other = unrelated { hold_other(database: ArchivedItem) { |fence| write.call('bystander').then { fence.claim } } }.value
     end
     assert_equal [['plain', claim], ['bystander', other]], rows
   end
@@ -196,7 +190,7 @@ class FencedTest < ActiveSupport::TestCase
   test 'a change that is written at the commit is checked, although its hold sent no statement' do
     item = create('first')
     item.singleton_class.define_method(:before_committed!) { update_column(:note, 'flushed') }
-    assert_raises(LOST) { Item.transaction { hold { Item.connection.add_transaction_record(item) && take_over } } }
+    assert_raises(LOST) { Item.transaction { after_takeover { Item.connection.add_transaction_record(item) } } }
     assert_equal [['first', '']], rows
 
     item.singleton_class.define_method(:before_committed!) { Item.create!(run:, note: 'flushed') }
@@ -224,12 +218,16 @@ class FencedTest < ActiveSupport::TestCase
   end
 
   test 'a fiber of the thread carries the claim but does not re-enter the hold' do
-    claim = hold do |fence|
-      Enumerator.new { |results| results << create('fiber') }.next
-      assert_raises(Fencedlock::NotAcquired) { Fiber.new { hold(-> {}) { flunk } }.resume }
-      fence.claim
+    outer = inner = nil
+    assert_raises(LOST) do
+      hold do |fence|
+        outer = fence.claim
+        Enumerator.new { |results| results << create('fiber') }.next
+        inner = Fiber.new { hold(&:claim) }.resume
+      end
     end
-    assert_equal [['fiber', claim]], rows
+    assert_equal [['fiber', outer]], rows
+    assert_not_equal outer, inner
   end
 
   test 'fibers that end in any order keep their claims' do
@@ -257,16 +255,16 @@ class FencedTest < ActiveSupport::TestCase
   end
 
   test 'a forked child does not re-enter the hold' do
-    child = hold do
-      fork do
-        hold(-> {}) { exit!(1) }
-      rescue Fencedlock::NotAcquired
-        exit!(0)
-      ensure
-        exit!(2)
+    assert_raises(LOST) do
+      hold do |outer|
+        child = fork do
+          hold { |inner| exit!(inner.claim != outer.claim) }
+        ensure
+          exit!(false)
+        end
+        assert_predicate Process.wait2(child).last, :success?
       end
     end
-    assert_predicate Process.wait2(child).last, :success?
   end
 
   test 'every database gets the claim, and SQLite works as before' do
@@ -313,13 +311,6 @@ class FencedTest < ActiveSupport::TestCase
     assert_equal ['held'], rows.map(&:first)
   end
 
-  test 'an unlock function that fails rolls back only an open transaction' do
-    lock = -> { -> { raise IOError, 'expired' } }
-    hold(lock) { create('committed') }
-    assert_raises(IOError) { Item.transaction { hold(lock) { create('undone') } } }
-    assert_equal ['committed'], rows.map(&:first)
-  end
-
   test 'every form of lock raises its own error for a busy lock' do
     busy = IOError.new('busy')
     object = Struct.new(:release) { define_method(:acquire) { raise busy } }.new
@@ -336,7 +327,7 @@ class FencedTest < ActiveSupport::TestCase
   test 'with require_check, each idle hold fails' do
     key
     idle = [
-      -> { Thread.new { Item.connection_pool.with_connection { create('thread') } }.join },
+      -> { unrelated { Item.connection_pool.with_connection { create('thread') } }.join },
       -> { CacheRecord.connection.select_value('select 1') },
       -> { hold_other { nil } },
       -> { throw :early }
@@ -380,6 +371,14 @@ class FencedTest < ActiveSupport::TestCase
     assert_empty rows
   end
 
+  test "a forwarded claim fails on a database that cannot be fenced, and a hold's does not" do
+    hold do |fence|
+      assert_equal 1, CacheRecord.connection.select_value('select 1')
+      error = assert_raises(Fencedlock::Error) { Fencedlock.forwarded(REPORT, fence.claim, triggers: true) { CacheRecord.connection.select_value('select 2') } }
+      assert_includes error.message, "no guard for #{REPORT}"
+    end
+  end
+
   test 'a row lock can be the lock' do
     item = create('row')
     # On MySQL, a checked transaction that began before the take must keep no snapshot.
@@ -400,9 +399,9 @@ class FencedTest < ActiveSupport::TestCase
   test 'wrong arguments are rejected' do
     assert_raises(ArgumentError) { Fencedlock.hold(REPORT, nil, FREE) { flunk } }
     assert_raises(ArgumentError) { Fencedlock.hold(REPORT, Item.new, FREE) { flunk } }
-    assert_raises(ArgumentError) { hold(Mutex.new) { flunk } }
+    assert_raises(ArgumentError) { hold(Object.new) { flunk } }
     assert_raises(ArgumentError) { hold }
-    assert_raises(ArgumentError) { Fencedlock.with_claim('7') { flunk } }
+    assert_raises(Fencedlock::InvalidClaim) { Fencedlock.with_claim('7') { flunk } }
     assert_raises(Fencedlock::Error) { Rails.configuration.fencedlock.fencing = :disabled }
   end
 

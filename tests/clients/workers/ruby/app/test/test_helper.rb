@@ -34,11 +34,22 @@ module Guarded
 
   def insert(note) = "insert into items (run, note) values ('#{key}', '#{note}')"
 
-  def elsewhere(&block) = Thread.new { ArchivedItem.connection_pool.with_connection(&block) }.value
+  def notes = rows.map(&:first)
+
+  # A thread that is no part of the current holds.
+  def unrelated(&block) = Fencedlock.detach { Thread.new(&block) }.tap { |thread| thread.report_on_exception = false }
+
+  def elsewhere(&block) = unrelated { ArchivedItem.connection_pool.with_connection(&block) }.value
 
   def take_over
     key
     elsewhere { hold(database: ArchivedItem, &:claim) }
+  end
+
+  # The block runs in a hold that is lost, and whose end reports that.
+  def after_takeover(**options)
+    error = assert_raises(LOST) { hold(**options) { |fence| take_over && yield(fence) } }
+    assert_includes error.message, 'was lost before it ended'
   end
 
   def hold_other(**options, &block) = Fencedlock.hold(REPORT, "#{key}2", FREE, **options, &block)

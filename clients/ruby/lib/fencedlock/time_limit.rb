@@ -1,0 +1,34 @@
+# frozen_string_literal: true
+
+require 'timeout'
+
+module Fencedlock
+  # The time that one call of the guard has while its caller has a transaction open. Behind a full pooler, the call would wait for that transaction.
+  class TimeLimit
+    SECONDS = 2
+    MESSAGE = "the hold of %s got no database connection within #{SECONDS} s. Behind a pooler, give its calls a separate address with " \
+              'fencedlock_take in database.yml'.freeze
+
+    # It is no StandardError, so that neither the driver nor Active Record handles it.
+    class Expired < Exception; end # rubocop:disable Lint/InheritException
+
+    def initialize(name, applies:)
+      @name = name
+      @deadline = (TimeLimit.now + SECONDS if applies)
+    end
+
+    def self.now
+      Process.clock_gettime(Process::CLOCK_MONOTONIC)
+    end
+
+    def applies?
+      !@deadline.nil?
+    end
+
+    def run(&block)
+      applies? ? Timeout.timeout((@deadline - TimeLimit.now).clamp(0.001..), Expired, &block) : yield
+    rescue Expired
+      raise Error, format(MESSAGE, @name), cause: nil
+    end
+  end
+end
