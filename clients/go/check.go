@@ -12,6 +12,7 @@ import (
 )
 
 // ErrNothingChecked means that a hold of WithRequireCheck has ended, and none of its statements carried the claim. Its writes were not fenced.
+// If the guard was removed, such a hold fails with it before the work begins.
 var ErrNothingChecked = errors.New("fencedlock: no statement was checked")
 
 // Check fences an open transaction of any driver with the claims of ctx. run sends one statement to that transaction, and work does its reads
@@ -26,12 +27,13 @@ func (f *Fences) Check(ctx context.Context, run func(sql string) error, work fun
 	if err := loss.Refuse(holds); err != nil {
 		return err
 	}
-	claims := holds.Claims()
-	if claims == "" {
+	if holds.Claims() == "" {
 		return work()
 	}
+
 	holds.MarkUsed()
-	return f.check(claims, run, work)
+	holds.NoteWorker()
+	return f.database.Check(ctx, holds, run, work)
 }
 
 // WithRequireCheck returns the same fences, whose holds fail with ErrNothingChecked if no statement carried their claim. Other holds only log that.
@@ -41,8 +43,24 @@ func (f *Fences) WithRequireCheck() *Fences {
 	return &changed
 }
 
-// warnedLocks has the names of the locks with such a warning, so that idle jobs do not flood the log.
-var warnedLocks sync.Map
+// warnings has those that were logged, so that frequent jobs do not flood the log.
+var warnings sync.Map
+
+func warnOnce(ctx context.Context, warning error) {
+	if _, isRepeated := warnings.LoadOrStore(warning.Error(), nil); !isRepeated {
+		slog.WarnContext(ctx, warning.Error())
+	}
+}
+
+// reportRemoved reports a hold that can fence nothing.
+func (f *Fences) reportRemoved(ctx context.Context, name string) error {
+	err := fmt.Errorf("%w: the guard of %s was removed, so its holds are not fenced: install it again, or use the plain lock", ErrNothingChecked, name)
+	warnOnce(ctx, err)
+	if f.requiresCheck {
+		return err
+	}
+	return nil
+}
 
 // reportUnused reports a hold that has fenced nothing.
 func (f *Fences) reportUnused(ctx context.Context, held *hold.Hold) error {
@@ -52,9 +70,7 @@ func (f *Fences) reportUnused(ctx context.Context, held *hold.Hold) error {
 	err := fmt.Errorf("%w in the hold of %s. Its writes are not fenced if they use another pool or driver, "+
 		"run in another thread or without the hold's context, or are committed after the hold.", ErrNothingChecked, held.Name)
 	// Logged in both cases, because a deferred release cannot change an unnamed result.
-	if _, isRepeated := warnedLocks.LoadOrStore(held.Name, nil); !isRepeated {
-		slog.WarnContext(ctx, err.Error())
-	}
+	warnOnce(ctx, err)
 	if f.requiresCheck {
 		return err
 	}

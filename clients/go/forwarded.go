@@ -2,7 +2,6 @@ package fencedlock
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -10,8 +9,8 @@ import (
 	"fencedlock.dev/clients/go/internal/hold"
 )
 
-// ErrInvalidClaim means that a forwarded claim is missing, incomplete or of another lock. Reject the request.
-var ErrInvalidClaim = errors.New("fencedlock: invalid claim")
+// ErrInvalidClaim means that text is no claim, or that a forwarded claim is missing, incomplete or of another lock. Reject the request.
+var ErrInvalidClaim = hold.ErrInvalidClaim
 
 var epochAndHolder = regexp.MustCompile(`^[0-9]+@.`)
 
@@ -27,6 +26,8 @@ func Claim(ctx context.Context, lock string) (claim string) {
 
 // Forwarded is like WithClaim, for text from another process. It returns ErrInvalidClaim unless that is one whole checked claim of lock
 // (namespace/name). The context is then cancelled, so that a caller who ignores the error cannot write with it.
+//
+// A statement with the context fails in a database that lacks the guard of lock.
 func Forwarded(ctx context.Context, lock, claim string) (context.Context, error) {
 	return forwarded(ctx, lock, claim, false)
 }
@@ -38,6 +39,9 @@ func ForwardedToTriggers(ctx context.Context, lock, claim string) (context.Conte
 
 func forwarded(ctx context.Context, lock, claim string, hasTriggers bool) (context.Context, error) {
 	prefix := lock + "="
+	held := hold.New(claim)
+	held.IsForwarded = true
+
 	var problem, hint string
 	switch {
 	case claim == "":
@@ -48,15 +52,13 @@ func forwarded(ctx context.Context, lock, claim string, hasTriggers bool) (conte
 		problem = "of another lock"
 	case !strings.HasPrefix(claim, prefix) || !epochAndHolder.MatchString(claim[len(prefix):]):
 		problem = "incomplete"
-	case hasTriggers || hold.Parse(claim).IsChecked():
-		return WithClaim(ctx, claim), nil
+	case hasTriggers || held.IsChecked:
+		return hold.With(ctx, held), nil
 	default:
 		problem, hint = "incomplete", ". If triggers guard the lock's tables, call ForwardedToTriggers"
 	}
 
 	err := fmt.Errorf("%w: the forwarded claim for %s is %s: reject the request, and make the sender forward one whole claim of that lock%s",
 		ErrInvalidClaim, lock, problem, hint)
-	cancelled, cancel := context.WithCancelCause(ctx)
-	cancel(err)
-	return cancelled, err
+	return withOutside(ctx, hold.Set{{Invalid: err}}), err
 }

@@ -39,7 +39,7 @@ func reportLeftOpen(ctx context.Context, name string, keys []string) error {
 	}
 
 	err := fmt.Errorf("%san open transaction of this process has used an earlier hold of the same key of %s. "+
-		"If it is the caller's own, the take may wait for it and then terminate it: "+
+		"If it is the caller's own, the take may wait for it in vain: "+
 		"commit before you hold the key again, or put one hold around the whole transaction", mustchange.Prefix, name)
 	return mustchange.Report(ctx, err, false)
 }

@@ -2,6 +2,7 @@ package fencedlock
 
 import (
 	"context"
+	"errors"
 	"reflect"
 )
 
@@ -28,10 +29,12 @@ type Func interface {
 }
 
 // LockFuncs makes a Lock from two functions, such as mutex.Lock and mutex.Unlock. Their errors reach the caller unchanged. If lock returns
-// false without an error, the hold returns ErrNotAcquired.
+// false without an error, the hold returns ErrNotAcquired. If unlock does, the release has failed.
 //
 // lock must really acquire the lock. It is called again, after unlock, if another worker's take comes first.
-func LockFuncs[L, U Func](lock L, unlock U) Lock { return funcs[L, U]{lock, unlock} }
+func LockFuncs[L, U Func](lock L, unlock U) Lock {
+	return declared{funcs[L, U]{lock, unlock}, recognise(lock)}
+}
 
 type funcs[L, U Func] struct {
 	lock   L
@@ -47,7 +50,10 @@ func (f funcs[L, U]) Acquire(ctx context.Context) error {
 }
 
 func (f funcs[L, U]) Release(ctx context.Context) error {
-	_, err := call(ctx, f.unlock)
+	ok, err := call(ctx, f.unlock)
+	if !ok && err == nil {
+		return errors.New("fencedlock: the lock's release returned false, so the lock may have expired")
+	}
 	return err
 }
 
@@ -58,9 +64,8 @@ func UnlockFunc[U Func](lock func(context.Context) (U, error)) Lock {
 	return LockFuncs(func(ctx context.Context) (_ bool, err error) {
 		unlock, err = lock(ctx)
 		return unlock != nil, err
-	}, func(ctx context.Context) error {
-		_, err := call(ctx, unlock)
-		return err
+	}, func(ctx context.Context) (bool, error) {
+		return call(ctx, unlock)
 	})
 }
 

@@ -2,12 +2,11 @@ package fencedlock
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"log/slog"
 	"os"
-	"sync"
 
-	"fencedlock.dev/clients/go/internal/postgres"
+	"fencedlock.dev/clients/go/internal/guard"
 )
 
 // Fencing is a value of the environment variable FENCEDLOCK_FENCING.
@@ -20,10 +19,8 @@ const (
 	Off Fencing = "off"
 )
 
-var warnOnce = sync.OnceFunc(func() {
-	slog.Warn("fencedlock: fencing is off (FENCEDLOCK_FENCING=off): locks are still acquired, but the writes of a former owner are not refused. " +
-		"Use this only for tests and development")
-})
+var errOff = errors.New("fencedlock: fencing is off (FENCEDLOCK_FENCING=off): locks are still acquired, but the writes of a former owner are not refused. " +
+	"Use this only for tests and development")
 
 // WithFencing returns the same fences with a setting that applies unless FENCEDLOCK_FENCING is set.
 func (f *Fences) WithFencing(fencing Fencing) *Fences {
@@ -44,10 +41,11 @@ func (f *Fences) skipsFence(ctx context.Context, name string) (bool, error) {
 	if fencing != Off {
 		return false, fmt.Errorf("fencedlock: FENCEDLOCK_FENCING must be on or off, not %q", fencing)
 	}
-	warnOnce()
+
+	warnOnce(ctx, errOff)
 	// Asked at each hold, because a guard can begin to enforce at any time.
-	answer, err := f.query(ctx, postgres.MaySkipFence, name)
-	if err == nil && answer != postgres.True {
+	answer, err := f.askBriefly(ctx, guard.MaySkipFence, name)
+	if err == nil && answer != guard.True {
 		err = fmt.Errorf("fencedlock: fencing is off, but this database has an enforcing guard for %s, or this database user cannot rule one out: "+
 			"remove FENCEDLOCK_FENCING=off or the framework's setting. On MySQL, a user of a test database needs the TRIGGER privilege on its schema", name)
 	}

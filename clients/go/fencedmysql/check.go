@@ -1,6 +1,7 @@
 package fencedmysql
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -13,18 +14,23 @@ import (
 // checks numbers the savepoints. A nested check must not replace that of a surrounding one.
 var checks atomic.Uint64
 
-// check is MySQL's transaction.Checker.
-func check(claims string, run func(string) error, work func() error) (err error) {
+// check is MySQL's guard.Checker.
+func (c *calls) check(ctx context.Context, holds hold.Set, run func(string) error, work func() error) (err error) {
 	if err := transaction.RequireOpen(run); err != nil {
 		return err
 	}
+	if err := c.confirm(ctx, holds); err != nil {
+		abort(run)
+		return err
+	}
+
 	// The variable would outlive the transaction, and reach the connection's next user.
 	defer func() {
 		if failure := run(setClaims("")); failure != nil && err == nil {
 			err = fmt.Errorf("fencedlock: the claim may have stayed on the connection: commit after Check, not in its work: %w", failure)
 		}
 	}()
-	checked := hold.Parse(claims).Filter(func(h *hold.Hold) bool { return h.IsChecked })
+	claims, checked := holds.Claims(), holds.Filter(func(h *hold.Hold) bool { return h.IsChecked })
 	savepoint := fmt.Sprint("savepoint fencedlock_", checks.Add(1))
 	if len(checked) == 0 {
 		err = run(setClaims(claims))

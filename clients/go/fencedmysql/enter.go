@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"regexp"
+	"slices"
 	"sync"
 
 	"fencedlock.dev/clients/go/internal/hold"
@@ -30,7 +31,12 @@ func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string
 	}
 	if err != nil || s.hasLockedTables(ctx, holds) {
 		s.open.entered = ""
-		return s.claimForTriggers(ctx, holds, inTransaction)
+		return s.claimForTriggers(ctx, holds, query, inTransaction)
+	}
+	if effects.callsProcedure && !hold.AllowsProcedures(ctx) {
+		if err := mustchange.Report(ctx, errProcedure, holds.IsEnforced(ctx)); err != nil {
+			return nil, err
+		}
 	}
 
 	var own driver.Tx
@@ -88,6 +94,9 @@ func (s *session) followTableLocks(holds hold.Set, query string) {
 func (s *session) hasLockedTables(ctx context.Context, holds hold.Set) bool {
 	return s.tablesLockedUnder == holds.Claims() && !holds.IsEnforced(ctx)
 }
+
+var errProcedure = errors.New(mustchange.Prefix + "this CALL statement cannot be checked, because its procedure may commit: " +
+	"run it with a context outside the hold, or use fencedlock.AllowProcedures if it never commits")
 
 // callSavepoint precedes a procedure, and ends with the transaction.
 const callSavepoint = "savepoint fencedlock_call"
@@ -191,7 +200,7 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 		return err
 	}
 	err := s.exec(ctx, withoutConflict+enter(claims))
-	if lacksRoutine(err) && !s.database.IsGuarded() {
+	if lacksRoutine(err) && !slices.ContainsFunc(holds, s.calls.needsGuard) {
 		warnUnguarded()
 		err = s.exec(ctx, setClaims(claims))
 	} else {

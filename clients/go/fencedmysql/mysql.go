@@ -4,7 +4,6 @@
 package fencedmysql
 
 import (
-	"context"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -13,18 +12,10 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	fencedlock "fencedlock.dev/clients/go"
-	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/guard"
 	"fencedlock.dev/clients/go/internal/postgres"
 	"fencedlock.dev/clients/go/internal/sqldriver"
 )
-
-// procedures stand for the functions of PostgreSQL. Each commits itself, and fails inside a transaction.
-var procedures = map[string]string{
-	postgres.Ticket:      "call fencedlock.ticket(?)",
-	postgres.TakeChecked: "call fencedlock.take_checked(?, ?, ?)",
-	postgres.ExtendKey:   "call fencedlock.extend_key(?, ?)",
-	postgres.ClaimState:  "call fencedlock.claim_state(?, ?)",
-}
 
 // Open is like sql.Open, and also returns the fences of the database. The driver is "mysql", or in tests with fencing off one for SQLite.
 func Open(driverName, dataSourceName string) (*sql.DB, *fencedlock.Fences, error) {
@@ -41,34 +32,11 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	if db, fences := sqldriver.OpenUnfenced(inner); db != nil {
 		return db, fences
 	}
-	var database hold.Database
-	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session {
-		return &session{conn: conn, database: &database, isKnown: true}
+	calls := new(calls)
+	calls.db = sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session {
+		return &session{conn: conn, calls: calls, isKnown: true}
 	})
-	return db.Pool, fencedlock.NewWithChecker(func(ctx context.Context, statement string, args ...any) (value string, err error) {
-		err = db.Borrow(ctx, func(conn *sql.Conn) error {
-			value, err = query(ctx, conn, statement, args)
-			return err
-		})
-		database.Record(value)
-		return value, err
-	}, check)
-}
-
-func query(ctx context.Context, conn *sql.Conn, statement string, args []any) (value string, err error) {
-	if statement == postgres.MaySkipFence {
-		return maySkipFence(ctx, conn, args)
-	}
-	call, ok := procedures[statement]
-	if !ok {
-		return "", errors.New("fencedlock: MySQL does not support ordered tokens: use Hold with `epochs: Database`")
-	}
-	if statement == postgres.ExtendKey {
-		_, err = conn.ExecContext(ctx, call, args...)
-	} else {
-		err = conn.QueryRowContext(ctx, call, args...).Scan(&value)
-	}
-	return value, withState(err)
+	return calls.db.Pool, fencedlock.New(guard.Database{Call: calls.call, Check: calls.check, IsInUse: calls.db.IsInUse, Locks: &calls.locks})
 }
 
 // refusalIn returns err as ErrLostOwnership if it is a guard's refusal, and otherwise nil.

@@ -3,7 +3,6 @@ package fencedmysql
 import (
 	"context"
 	"database/sql"
-	"fmt"
 	"strconv"
 )
 
@@ -27,27 +26,27 @@ const seesNoEnforcingGuard = `select not exists (
   or (select count(*) > 0 and count(*) = 2 * count(parameter_name) from information_schema.parameters
        where specific_schema = 'fencedlock' and left(specific_name, 6) = 'check_'))`
 
-// maySkipFence stands for postgres.MaySkipFence.
-func maySkipFence(ctx context.Context, conn *sql.Conn, args []any) (string, error) {
-	if isEnforced, err := refusesUnknownClaim(ctx, conn, args[0]); isEnforced || err != nil {
+// maySkipFence answers guard.MaySkipFence.
+func maySkipFence(ctx context.Context, conn *sql.Conn, lock string) (string, error) {
+	if isEnforced, err := refusesUnknownClaim(ctx, conn, lock); isEnforced || err != nil {
 		return strconv.FormatBool(false), err
 	}
 	var answer bool
 	// Most users may not read the guard's tables, or there are none.
-	err := conn.QueryRowContext(ctx, hasNoClosedGuard, args...).Scan(&answer)
+	err := conn.QueryRowContext(ctx, hasNoClosedGuard, lock).Scan(&answer)
 	if err != nil || !answer {
-		err = conn.QueryRowContext(ctx, seesNoEnforcingGuard, args...).Scan(&answer)
+		err = conn.QueryRowContext(ctx, seesNoEnforcingGuard, lock).Scan(&answer)
 	}
 	return strconv.FormatBool(answer), err
 }
 
 // refusesUnknownClaim finds an enforcing guard that has no triggers. The guard does not count this claim as a refusal.
-func refusesUnknownClaim(ctx context.Context, conn *sql.Conn, name any) (bool, error) {
+func refusesUnknownClaim(ctx context.Context, conn *sql.Conn, lock string) (bool, error) {
 	// It does what session.pin does.
 	if _, err := conn.ExecContext(ctx, setClaims("")); err != nil {
 		return false, err
 	}
-	_, err := conn.ExecContext(ctx, enter(fmt.Sprint(name, "=0@0-0000000000000000-checked")))
+	_, err := conn.ExecContext(ctx, enter(lock+"=0@0-0000000000000000-checked"))
 	if lacksRoutine(err) {
 		return false, nil
 	}

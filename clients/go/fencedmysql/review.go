@@ -17,6 +17,9 @@ func (s *session) reviewUnfenced(ctx context.Context, holds hold.Set, query stri
 	if err != nil {
 		return mustchange.Report(ctx, err, false)
 	}
+	if effects.callsProcedure && !hold.AllowsProcedures(ctx) {
+		return mustchange.Report(ctx, errProcedure, false)
+	}
 
 	isLater := func(h *hold.Hold) bool { return s.open.snapshot != 0 && h.Began > s.open.snapshot }
 	if !effects.usesTables || !slices.ContainsFunc(holds, isLater) || s.IsRead(query) {

@@ -10,14 +10,15 @@ import (
 
 	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/sqldriver"
+	"fencedlock.dev/clients/go/internal/transaction"
 )
 
 // session makes the claim and a refusal last as long as the transaction. In MySQL the claim outlives it, and a refusal undoes only the statement.
 //
 // It is below the pool, so the next user of the connection passes here too.
 type session struct {
-	conn     sqldriver.Conn
-	database *hold.Database
+	conn  sqldriver.Conn
+	calls *calls
 	// variable is the value of @fencedlock_claim, if isKnown. The driver never reconnects a connection.
 	variable string
 	isKnown  bool
@@ -46,18 +47,22 @@ type openTransaction struct {
 	refusal  error
 }
 
-func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (finish sqldriver.Finish, err error) {
+func (s *session) Claim(ctx context.Context, statement sqldriver.Statement) (finish sqldriver.Finish, err error) {
+	holds, query, inTransaction := statement.Holds, statement.Query, statement.InTransaction
 	if s.open.refusal != nil {
 		return nil, s.open.refusal
 	}
 	if err := s.reviewUnfenced(ctx, holds.Unfenced(), query); err != nil {
 		return nil, err
 	}
+	if err := s.calls.confirm(ctx, holds); err != nil {
+		return nil, s.abortIfRefused(ctx, err, inTransaction)
+	}
 
 	if holds.IsChecked() {
 		finish, err = s.claimChecked(ctx, holds, query, inTransaction)
 	} else {
-		finish, err = s.claimForTriggers(ctx, holds, inTransaction)
+		finish, err = s.claimForTriggers(ctx, holds, query, inTransaction)
 	}
 	if err != nil {
 		return nil, err
@@ -73,8 +78,11 @@ func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTra
 	return finish, nil
 }
 
-func (s *session) claimForTriggers(ctx context.Context, holds hold.Set, inTransaction bool) (sqldriver.Finish, error) {
-	s.isAutocommit, s.open.isIntact = false, false
+func (s *session) claimForTriggers(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
+	// Neither an ordinary statement nor the guard leaves a transaction open, or switches autocommit off.
+	s.isAutocommit = s.isAutocommit && (transaction.Abridge(query) != query || isGuardCall(query))
+	s.open.isIntact = false
+
 	claims := holds.Claims()
 	if err := s.set(ctx, claims, inTransaction); err != nil || claims == "" {
 		return nil, err

@@ -16,6 +16,8 @@ type effects struct {
 	rollsBack bool
 	// mayCommit is true for statements that run others, which the text does not show.
 	mayCommit bool
+	// callsProcedure is true for a CALL of any procedure but the guard's.
+	callsProcedure bool
 }
 
 // Many statements commit implicitly, and each server version adds some. So these list the ones that do not.
@@ -23,6 +25,7 @@ var (
 	withoutTables = regexp.MustCompile(`(?i)^((release\s+)?savepoint\s|set\s+((session|global)\s+)?transaction\s|(deallocate|drop)\s+prepare\s|use\s|show\s+(warnings|errors)\b)`)
 	toSavepoint   = regexp.MustCompile(`(?i)^rollback(\s+work)?\s+to\s`)
 	indirect      = regexp.MustCompile(`(?i)^(call|execute)\b`)
+	procedure     = regexp.MustCompile(`(?i)^call\b`)
 	transactional = regexp.MustCompile(`(?i)^(\(|(select|insert|update|delete|replace|with|table|values|do|set|show|explain|describe|desc|checksum|handler|` +
 		`prepare|signal|get|load\s+(data|xml)|(create(\s+or\s+replace)?|drop)\s+temporary\s+table)\b)`)
 	committingSet = regexp.MustCompile(`(?is)^set\s+(password|default\s+role|resource\s+group)\b|^set\b.*[\s,.@]autocommit\s*:?=`)
@@ -31,6 +34,10 @@ var (
 )
 
 func (*session) IsRead(query string) bool { return transaction.IsRead(query, codeOf) }
+
+func isGuardCall(query string) bool {
+	return strings.HasPrefix(query, "call fencedlock.") && !strings.Contains(query, ";")
+}
 
 // effectsOf rejects text that would end the transaction, because a write after that would commit without a check.
 func effectsOf(query string) (found effects, _ error) {
@@ -45,6 +52,7 @@ func effectsOf(query string) (found effects, _ error) {
 			found.rollsBack = true
 		case !found.rollsBack && indirect.MatchString(statement):
 			found.usesTables, found.mayCommit = true, true
+			found.callsProcedure = found.callsProcedure || procedure.MatchString(statement) && !isGuardCall(statement)
 		case !found.rollsBack && transactional.MatchString(statement) && !committingSet.MatchString(statement):
 			found.usesTables = true
 		default:

@@ -2,6 +2,7 @@ package fencedpgx
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"sync"
 	"time"
@@ -9,20 +10,24 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/guard"
+	"fencedlock.dev/clients/go/internal/pgxconn"
 	"fencedlock.dev/clients/go/internal/pool"
+	"fencedlock.dev/clients/go/internal/postgres"
 )
 
 // boundedPool is *pgxpool.Pool, or a type that embeds it.
 type boundedPool interface {
+	Acquire(context.Context) (*pgxpool.Conn, error)
 	Config() *pgxpool.Config
 	Stat() *pgxpool.Stat
 }
 
 // takes runs the calls of the worker protocol without waiting for the application's pool.
 type takes struct {
-	pool     Pool
-	database hold.Database
+	pool Pool
+	// bounded returns nil for any other kind of pool.
+	bounded func() boundedPool
 
 	mutex sync.Mutex
 	// spare exists only while it is needed, because nothing tells when the application closes its pool.
@@ -31,53 +36,64 @@ type takes struct {
 	users int
 }
 
-func (t *takes) query(ctx context.Context, statement string, args ...any) (value string, err error) {
-	tx, err := t.begin(ctx)
+func newTakes(pool Pool) *takes {
+	return &takes{pool: pool, bounded: sync.OnceValue(func() boundedPool {
+		// A mock may have these methods too, but no settings.
+		if bounded, ok := pool.(boundedPool); ok && bounded.Config() != nil && bounded.Config().MaxConns > 0 {
+			return bounded
+		}
+		return nil
+	})}
+}
+
+func (t *takes) isInUse() bool { return t.bounded() == nil || t.bounded().Stat().AcquiredConns() > 0 }
+
+func (t *takes) call(ctx context.Context, request guard.Request) (string, error) {
+	bounded := t.bounded()
+	if bounded == nil {
+		return t.callInTransaction(ctx, request)
+	}
+
+	stat := bounded.Stat()
+	conn, err := pool.Borrow(ctx, stat.AcquiredConns() >= stat.MaxConns(), bounded.Acquire, t.acquireSpare, (*pgxpool.Conn).Release)
+	if err != nil {
+		return "", err
+	}
+	// The pool destroys a connection that a cancellation has left busy.
+	defer conn.Release()
+	return pgxconn.Call(ctx, conn.Conn(), request)
+}
+
+// callInTransaction needs only the methods of Pool, and two more round trips.
+func (t *takes) callInTransaction(ctx context.Context, request guard.Request) (answer string, err error) {
+	tx, err := t.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
 	if err != nil {
 		return "", err
 	}
 	// After a commit, this does nothing.
 	defer tx.Rollback(ctx)
-	if err := tx.QueryRow(ctx, statement, args...).Scan(&value); err != nil {
+
+	statement, args := postgres.Statement(request)
+	if err := tx.QueryRow(ctx, statement, args...).Scan(&answer); err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return "", err
 	}
-	t.database.Record(value)
-	return value, tx.Commit(ctx)
+	return answer, tx.Commit(ctx)
 }
 
-var readCommitted = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
-
-func (t *takes) begin(ctx context.Context) (pgx.Tx, error) {
-	pooled := func(ctx context.Context) (pgx.Tx, error) { return t.pool.BeginTx(ctx, readCommitted) }
-	bounded, ok := t.pool.(boundedPool)
-	if !ok {
-		return pooled(ctx)
-	}
-	// A mock may have these methods too, but no settings.
-	config := bounded.Config()
-	if config == nil || config.MaxConns == 0 {
-		return pooled(ctx)
-	}
-	spare := func(ctx context.Context) (pgx.Tx, error) { return t.beginSpare(ctx, config) }
-	// pgx closes the connection if this fails.
-	giveBack := func(late pgx.Tx) { _ = late.Rollback(context.WithoutCancel(ctx)) }
-	return pool.Borrow(ctx, bounded.Stat().AcquiredConns() >= config.MaxConns, pooled, spare, giveBack)
-}
-
-func (t *takes) beginSpare(ctx context.Context, config *pgxpool.Config) (pgx.Tx, error) {
-	spare, err := t.useSpare(config)
+func (t *takes) acquireSpare(ctx context.Context) (*pgxpool.Conn, error) {
+	spare, err := t.useSpare()
 	if err != nil {
 		return nil, err
 	}
 	defer time.AfterFunc(pool.SpareIdleTime, t.leaveSpare)
-	return spare.BeginTx(ctx, readCommitted)
+	return spare.Acquire(ctx)
 }
 
-// useSpare may change config, which is a copy.
-func (t *takes) useSpare(config *pgxpool.Config) (_ *pgxpool.Pool, err error) {
+func (t *takes) useSpare() (_ *pgxpool.Pool, err error) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	if t.spare == nil {
+		config := t.bounded().Config()
 		config.MaxConns, config.MinConns = pool.SpareConnections, 0
 		// pgx 5.5 lacks this field.
 		if minIdle := reflect.ValueOf(config).Elem().FieldByName("MinIdleConns"); minIdle.IsValid() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/go-redsync/redsync/v4"
 
@@ -12,7 +13,15 @@ import (
 )
 
 // Lock adapts a mutex. Its options decide how long Hold waits for it. Like the mutex, the result is for one goroutine.
-func Lock(mutex *redsync.Mutex) fencedlock.Lock { return lock{mutex} }
+//
+// A mutex with more than one try, which is redsync's default, is a fencedlock.Waiting lock.
+func Lock(mutex *redsync.Mutex) fencedlock.Lock {
+	// The mutex has no method for its options.
+	if tries := reflect.ValueOf(mutex).Elem().FieldByName("tries"); tries.CanInt() && tries.Int() > 1 {
+		return fencedlock.Waiting(lock{mutex})
+	}
+	return lock{mutex}
+}
 
 type lock struct{ mutex *redsync.Mutex }
 

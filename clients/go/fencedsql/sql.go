@@ -8,9 +8,14 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"reflect"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	fencedlock "fencedlock.dev/clients/go"
-	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/guard"
+	"fencedlock.dev/clients/go/internal/pgxconn"
 	"fencedlock.dev/clients/go/internal/postgres"
 	"fencedlock.dev/clients/go/internal/sqldriver"
 )
@@ -31,124 +36,76 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	if db, fences := sqldriver.OpenUnfenced(inner); db != nil {
 		return db, fences
 	}
-	var database hold.Database
+
+	locks := new(guard.Locks)
 	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session {
-		return &session{conn: conn, open: postgres.Transaction{Database: &database}}
+		return &session{conn: conn, open: postgres.Transaction{Locks: locks}}
 	})
-	return db.Pool, fencedlock.New(func(ctx context.Context, statement string, args ...any) (value string, err error) {
+	borrowAndCall := func(ctx context.Context, request guard.Request) (answer string, err error) {
 		err = db.Borrow(ctx, func(conn *sql.Conn) error {
-			tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
-			if err != nil {
-				return err
-			}
-			if err := tx.QueryRowContext(ctx, statement, args...).Scan(&value); err != nil {
-				_ = tx.Rollback()
-				return err
-			}
-			return tx.Commit()
+			answer, err = call(ctx, conn, request)
+			return err
 		})
-		database.Record(value)
-		return value, err
-	})
+		return answer, err
+	}
+	return db.Pool, fencedlock.New(guard.Database{Call: borrowAndCall, Check: postgres.Check, IsInUse: db.IsInUse, Locks: locks})
 }
 
 // Unwrap returns the driver's own connection, such as pgx's *stdlib.Conn, for the argument of a function that sql.Conn.Raw calls. Its statements
 // carry no claim: in a hold, fence their transaction with Fences.Check.
 func Unwrap(driverConn any) any { return sqldriver.Unwrap(driverConn) }
 
-type session struct {
-	conn sqldriver.Conn
-	open postgres.Transaction
-	// hasSeenBegin is true if SQL text may have begun a transaction that is still open.
-	hasSeenBegin bool
-}
-
-// Claim opens a transaction in autocommit mode, which its result ends.
-func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
-	if holds.Claims() == "" {
-		s.hasSeenBegin = s.hasSeenBegin || postgres.IsBegin(query)
-		return nil, nil
-	}
-	if inTransaction {
-		return postgres.Classify, s.open.Before(holds, []string{query}, s.runner(ctx))
-	}
-	var own driver.Tx
-	err := s.open.Before(holds, []string{query}, func(statement string) (_ int64, err error) {
-		if own, err = s.begin(ctx); err != nil {
-			return 0, err
+// call takes one round trip with the two drivers that are known to allow that.
+func call(ctx context.Context, conn *sql.Conn, request guard.Request) (answer string, err error) {
+	var isAnswered, isLibPq bool
+	err = conn.Raw(func(driverConn any) error {
+		isLibPq = isPq(Unwrap(driverConn))
+		if inner, ok := Unwrap(driverConn).(pgxConn); ok {
+			isAnswered = true
+			answer, err = pgxconn.Call(ctx, inner.Conn(), request)
 		}
-		return s.runner(ctx)(statement)
+		return retryable(err)
 	})
-	if own == nil {
-		return postgres.Classify, err
+	if isAnswered || err != nil {
+		return answer, err
 	}
-	finish := func(err error) error {
-		if err != nil {
-			// The driver closes the connection if this fails.
-			_ = s.Rollback(own)
-			return postgres.Classify(err)
-		}
-		return s.Commit(ctx, own, holds)
+	if isLibPq {
+		return scan(conn.QueryRowContext(ctx, postgres.Message(request)))
 	}
+
+	tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
-		return nil, finish(err)
+		return "", err
 	}
-	return finish, nil
+	// After a commit, this does nothing.
+	defer tx.Rollback()
+
+	statement, args := postgres.Statement(request)
+	if answer, err = scan(tx.QueryRowContext(ctx, statement, args...)); err != nil {
+		return "", err
+	}
+	return answer, tx.Commit()
 }
 
-func (s *session) begin(ctx context.Context) (driver.Tx, error) {
-	// The statement's commit would end that transaction too.
-	if s.hasSeenBegin {
-		_, err := s.runner(ctx)("savepoint fencedlock_check; release savepoint fencedlock_check")
-		if err == nil {
-			return nil, errors.New("fencedlock: a hold cannot fence a transaction that SQL text has begun: use the driver's transaction API")
-		}
-		if postgres.State(err) != postgres.NoTransaction {
-			return nil, err
-		}
-		s.hasSeenBegin = false
+func scan(row *sql.Row) (answer string, err error) {
+	if err = row.Scan(&answer); errors.Is(err, sql.ErrNoRows) {
+		return "", nil
 	}
-	tx, err := s.conn.BeginTx(ctx, driver.TxOptions{})
-	// lib/pq asks for READ WRITE, which a standby rejects.
-	if postgres.State(err) == postgres.NotSupported {
-		return s.conn.BeginTx(ctx, driver.TxOptions{ReadOnly: true})
-	}
-	return tx, err
+	return answer, err
 }
 
-func (s *session) runner(ctx context.Context) postgres.Run {
-	return func(statement string) (int64, error) {
-		result, err := s.conn.ExecContext(ctx, statement, nil)
-		if err != nil {
-			return 0, err
-		}
-		// A driver that cannot count them only keeps the slower check.
-		rows, _ := result.RowsAffected()
-		return rows, nil
+// pgxConn is a connection of pgx's package stdlib. Importing that would register its driver.
+type pgxConn interface{ Conn() *pgx.Conn }
+
+// retryable lets database/sql try another connection if pgx has sent nothing, as package stdlib does.
+func retryable(err error) error {
+	if pgconn.SafeToRetry(err) {
+		return driver.ErrBadConn
 	}
+	return err
 }
 
-func (s *session) Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error {
-	if holds.Claims() == "" {
-		return tx.Commit()
-	}
-	defer s.open.Forget()
-	if err := s.open.BeforeCommit(holds, s.runner(ctx)); err != nil {
-		_ = tx.Rollback()
-		return err
-	}
-	return postgres.Classify(tx.Commit())
+// isPq reports whether the connection is lib/pq's, which accepts several statements in a query without arguments.
+func isPq(conn any) bool {
+	return reflect.Indirect(reflect.ValueOf(conn)).Type().PkgPath() == "github.com/lib/pq"
 }
-
-func (s *session) Rollback(tx driver.Tx) error {
-	s.open.Forget()
-	return tx.Rollback()
-}
-
-func (*session) IsRead(query string) bool { return postgres.IsRead(query) }
-
-func (*session) Begin(driver.TxOptions) {}
-
-func (*session) PrepareFailed() {}
-
-func (*session) Reset() {}

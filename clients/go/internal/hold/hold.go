@@ -3,10 +3,13 @@ package hold
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -22,26 +25,36 @@ type Hold struct {
 	Name, Key string
 	// Extend restarts the key's retention. It is nil if nothing expires.
 	Extend func(context.Context) error
-	// IsLenient asks the guard whether it only observes, or serves tests. It is nil for a claim that was obtained elsewhere.
+	// IsLenient asks the guard whether it still only observes, or serves tests. It is nil unless the take has said so.
 	IsLenient func(context.Context) bool
 	// DefersReads is true if a transaction need not be checked until it writes or commits.
 	DefersReads bool
 
+	// IsForwarded is true if a statement must fail in a database without the lock's guard.
+	IsForwarded bool
+	// Invalid is the error of every statement, if the text from elsewhere was no claim.
+	Invalid error
+	// ConfirmedIn has the pools whose guard has been asked about a claim from elsewhere.
+	ConfirmedIn sync.Map
+
+	Ending
 	IsEnded atomic.Bool
-	// HasEndedCleanly is true if the database has confirmed the claim at the end of the hold, and no trigger demands it.
-	HasEndedCleanly atomic.Bool
 	// IsUsed is true once a statement has carried the claim.
 	IsUsed atomic.Bool
 	// IsLost is true if a test has made the hold lose ownership.
 	IsLost atomic.Bool
-	// OpenTransactions counts those that have run a statement under the hold.
-	OpenTransactions atomic.Int64
-	// ClaimedTransactions counts those among them that have sent its claim, and may therefore delay a take.
+	// ClaimedTransactions counts the open transactions that have sent the claim, and may therefore delay a take.
 	ClaimedTransactions atomic.Int64
 }
 
-// A Lease's claim ends with its holder's name, so the suffix alone is not enough.
-var checkedClaim = regexp.MustCompile(`^[^=]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})-checked$`)
+// ErrInvalidClaim is exported by package fencedlock.
+var ErrInvalidClaim = errors.New("fencedlock: invalid claim")
+
+var (
+	wholeClaim = regexp.MustCompile(`^[^\s/=]+/[^\s/=]+=[0-9]+@[^\r]+$`)
+	// A Lease's claim ends with its holder's name, so the suffix alone is not enough.
+	checkedClaim = regexp.MustCompile(`^[^=]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})-checked$`)
+)
 
 // New returns a hold that begins now.
 func New(claim string) *Hold {
@@ -59,26 +72,36 @@ func Now() Moment { return Moment(clock.Add(1)) }
 // IsFor reports whether the hold has taken that key.
 func (h *Hold) IsFor(name, key string) bool { return h.Name != "" && h.Name == name && h.Key == key }
 
+// IsFromOutside reports whether the claim was obtained elsewhere.
+func (h *Hold) IsFromOutside() bool { return h.Name == "" }
+
+// Lock returns the lock that the claim names.
+func (h *Hold) Lock() string {
+	lock, _, _ := strings.Cut(h.Claim, "=")
+	return lock
+}
+
 // Set lists holds from the outermost to the innermost. It is never changed in place.
 type Set []*Hold
 
 // Under `fencedlock run`, the whole process is inside the lock.
 var process = Parse(os.Getenv("FENCEDLOCK_CLAIM"))
 
-// Parse returns a hold for each line.
+// Parse returns a hold for each line, or one that is Invalid.
 func Parse(claims string) (set Set) {
-	for _, claim := range strings.Split(claims, "\n") {
-		if claim != "" {
-			set = append(set, New(claim))
+	for _, claim := range strings.FieldsFunc(claims, func(character rune) bool { return character == '\n' }) {
+		if !wholeClaim.MatchString(claim) {
+			return Set{{Invalid: fmt.Errorf("%w: each line must be one whole claim, namespace/lock=epoch@holder", ErrInvalidClaim)}}
 		}
+		set = append(set, New(claim))
 	}
 	return set
 }
 
 type contextKey struct{}
 
-// Of returns the holds whose claims the context's statements carry.
-func Of(ctx context.Context) Set { return All(ctx).Unfinished() }
+// Of returns the holds whose claims the context's statements carry on the calling goroutine.
+func Of(ctx context.Context) Set { return All(ctx).Filter((*Hold).AppliesToCaller) }
 
 // All returns the holds of the process and of the context, including those that have ended cleanly.
 func All(ctx context.Context) Set {
@@ -96,10 +119,28 @@ func With(ctx context.Context, added ...*Hold) context.Context {
 	return context.WithValue(ctx, contextKey{}, kept.Union(added))
 }
 
+// Inherit adds the holds and the setting of another context.
+func Inherit(ctx, other context.Context) context.Context {
+	if AllowsProcedures(other) {
+		ctx = AllowProcedures(ctx)
+	}
+	return With(ctx, Of(other)...)
+}
+
 // Without returns a context whose statements carry no claim, not even that of the process.
 func Without(ctx context.Context) context.Context {
 	return context.WithValue(ctx, contextKey{}, Set(nil))
 }
+
+type proceduresKey struct{}
+
+// AllowProcedures returns a context for which AllowsProcedures is true.
+func AllowProcedures(ctx context.Context) context.Context {
+	return context.WithValue(ctx, proceduresKey{}, true)
+}
+
+// AllowsProcedures reports whether the application accepts that a procedure of MySQL may end the check.
+func AllowsProcedures(ctx context.Context) bool { return ctx.Value(proceduresKey{}) != nil }
 
 // IsOutside reports whether the set has no more than the claims of the process.
 func (s Set) IsOutside() bool { return process.Includes(s) }
@@ -119,9 +160,14 @@ func (s Set) Unfenced() Set {
 	return s.Filter(func(h *Hold) bool { return h.Claim == "" && !h.IsEnded.Load() })
 }
 
-// Unfinished leaves out the holds that have ended cleanly.
-func (s Set) Unfinished() Set {
-	return s.Filter(func(h *Hold) bool { return !h.HasEndedCleanly.Load() })
+// Err returns the error of an invalid claim.
+func (s Set) Err() error {
+	for _, h := range s {
+		if h.Invalid != nil {
+			return h.Invalid
+		}
+	}
+	return nil
 }
 
 // DefersReads reports whether there are holds, and the check of each can wait for the transaction's first write or its commit.

@@ -1,4 +1,4 @@
-// Package loss has the losses of ownership that package fencedtest simulates.
+// Package loss refuses statements before they are sent: for the losses of ownership that package fencedtest simulates, and for invalid claims.
 package loss
 
 import (
@@ -48,10 +48,10 @@ func remove(matches func(*pending) bool) bool {
 	return index >= 0
 }
 
-// Refuse returns ErrLostOwnership if one of the holds has lost ownership, or is to lose it now.
+// Refuse returns ErrLostOwnership if one of the holds has lost ownership, or is to lose it now. An invalid claim gives its own error.
 func Refuse(holds hold.Set) error {
-	if !isInUse.Load() {
-		return nil
+	if err := holds.Err(); err != nil || !isInUse.Load() {
+		return err
 	}
 	mutex.Lock()
 	defer mutex.Unlock()
@@ -64,10 +64,10 @@ func Refuse(holds hold.Set) error {
 	return nil
 }
 
-// RefuseWrite is like Refuse, if the query writes.
+// RefuseWrite is like Refuse, but a loss refuses only a query that writes.
 func RefuseWrite(query string, holds hold.Set) error {
 	if !isInUse.Load() || len(holds) == 0 || !postgres.IsWrite(query) {
-		return nil
+		return holds.Err()
 	}
 	return Refuse(holds)
 }

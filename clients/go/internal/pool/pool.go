@@ -12,7 +12,9 @@ const (
 	// SpareConnections limits the connections outside one pool.
 	SpareConnections = 4
 	// SpareIdleTime is how long those stay open while unused.
-	SpareIdleTime = time.Second
+	SpareIdleTime = 10 * time.Second
+	// slowTimeout is how long a connection of the pool may take that nobody waits for any longer.
+	slowTimeout = time.Minute
 	// Neither pool can be asked for a connection without waiting, and another goroutine may get the last one first.
 	borrowTimeout = 100 * time.Millisecond
 )
@@ -43,6 +45,8 @@ func briefly[Conn any](ctx context.Context, get func(context.Context) (Conn, err
 	results, abandoned := make(chan *result[Conn]), make(chan struct{})
 	defer close(abandoned)
 	go func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), slowTimeout)
+		defer cancel()
 		conn, err := get(ctx)
 		select {
 		case results <- &result[Conn]{conn, err}:

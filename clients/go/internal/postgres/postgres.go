@@ -9,36 +9,6 @@ import (
 	"fencedlock.dev/clients/go/internal/mustchange"
 )
 
-// The calls of the worker protocol. Each returns one text.
-const (
-	Ticket      = "select fencedlock.ticket($1)::text"
-	TakeChecked = "select fencedlock.take_checked($1, $2::text::bigint, $3)"
-	ExtendKey   = "select fencedlock.extend_key($1, $2)::text"
-	Floor       = "select fencedlock.floor($1)::text"
-	Take        = "select fencedlock.take($1, $2::text::bigint, $3, $4)"
-)
-
-// ClaimState returns "optional", "required", "lost" or "unknown". A guard that does not know the setting extends the key instead, and refuses a lost claim.
-const ClaimState = `with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (select fencedlock.extend_key($1, $2) from asked)
-select current_setting('fencedlock.claim_state') from answered`
-
-// MaySkipFence returns True if the lock has no guard that enforces. It needs no privilege, and an opened guard counts as enforcing for a role
-// that may not read its state.
-const MaySkipFence = `select (select count(*) = 0 from pg_catalog.pg_proc g
-  join pg_catalog.pg_namespace n on n.oid = g.pronamespace and n.nspname = 'fencedlock'
-  join pg_catalog.pg_proc j on j.pronamespace = n.oid and j.proname = (left(g.proname, -5) || 'judge')::name
-  left join pg_catalog.pg_class o on o.relnamespace = n.oid and o.relname = (left(g.proname, -5) || 'opened')::name
- where exists (select from pg_catalog.pg_trigger t where t.tgfoid = g.oid and t.tgenabled <> 'D')
-   and strpos(g.prosrc || j.prosrc, quote_literal($1::text || '=')) > 0
-   and strpos(j.prosrc, 'errcode = ''FL001''') > 0 and strpos(j.prosrc, 'return; raise exception') = 0
-   and case when has_table_privilege(o.oid, 'select') then pg_sequence_last_value(o.oid) end is distinct from 1)::text`
-
-// True is the text of that value.
-const True = "true"
-
-// OffHint ends the errors for a database that has no guard.
-const OffHint = "For tests and development, set FENCEDLOCK_FENCING=off"
-
 // SQLSTATEs.
 const (
 	NotOwner          = "FL002"
@@ -47,7 +17,6 @@ const (
 	NoFunction        = "42883"
 	NoTransaction     = "25P01"
 	FailedTransaction = "25P02"
-	NotSupported      = "0A000"
 )
 
 // Package fencedlock exports these.
@@ -78,6 +47,9 @@ func State(err error) string {
 	}
 	return ""
 }
+
+// IsMissing reports whether err is that of a call of a function that does not exist.
+func IsMissing(err error) bool { return State(err) == NoFunction || State(err) == NoSchema }
 
 // Classify marks a guard's refusal as ErrLostOwnership or ErrStaleSnapshot, and returns any other error unchanged.
 func Classify(err error) error {

@@ -1,9 +1,24 @@
 package postgres
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
+
+var special = regexp.MustCompile(`[^A-Za-z0-9_./=@-]`)
+
+// literal depends on no setting, and contains no dollar sign. The server rejects text that is not UTF-8, as it would in a parameter.
+func literal(text string) string {
+	escape := func(character string) string {
+		if !utf8.ValidString(character) {
+			return fmt.Sprintf(`\x%02x`, character)
+		}
+		return fmt.Sprintf(`\U%08x`, []rune(character)[0])
+	}
+	return "E'" + special.ReplaceAllStringFunc(text, escape) + "'"
+}
 
 // A name is a token too, because it can end in e or contain a dollar sign.
 var token = regexp.MustCompile(`--|/\*|[eE]?'|"|\$(?:[A-Za-z_[:^ascii:]][\w[:^ascii:]]*)?\$|[A-Za-z_[:^ascii:]][\w$[:^ascii:]]*`)

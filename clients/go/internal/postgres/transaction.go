@@ -1,13 +1,12 @@
 package postgres
 
 import (
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"fencedlock.dev/clients/go/internal/guard"
 	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/transaction"
 )
@@ -24,11 +23,12 @@ var (
 	otherCommit      = regexp.MustCompile(`(?i)(^|;)\s*(end|prepare\s+transaction)\b`)
 	atomicBody       = regexp.MustCompile(`(?is)\bbegin\s+atomic\b(\s*|.*?;\s*)end\b`)
 	precedesSnapshot = regexp.MustCompile(`(?i)^\s*(set|reset|show|lock|savepoint|release|rollback|abort)\b`)
-	maintenance      = regexp.MustCompile(`(?i)^` + blank + `(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*$`)
-	begin            = regexp.MustCompile(`(?i)^` + blank + `(begin|start)\b`)
-	copyIn           = regexp.MustCompile(`(?is)^` + blank + `copy\b.*\bstdin\b`)
-	write            = regexp.MustCompile(`(?i)(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s`)
-	special          = regexp.MustCompile(`[^A-Za-z0-9_./=@-]`)
+	maintenance      = regexp.MustCompile(`(?i)^\s*(vacuum|reindex|(create|drop)\s+(unique\s+)?index|alter\s+table\b[^;]*\bdetach\s+partition\b[^;]*\bconcurrently)\b[^;]*;?\s*$`)
+	// These cannot end an implicit transaction, as CALL and DO can.
+	plainStatement = regexp.MustCompile(`(?i)^[\s(]*(select|insert|update|delete|merge|with|values|table)\b[^;]*[\s;]*$`)
+	begin          = regexp.MustCompile(`(?i)^` + blank + `(begin|start)\b`)
+	copyIn         = regexp.MustCompile(`(?is)^` + blank + `copy\b.*\bstdin\b`)
+	write          = regexp.MustCompile(`(?i)(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s`)
 )
 
 // IsBegin reports whether query begins a transaction.
@@ -43,21 +43,33 @@ func IsRead(query string) bool { return transaction.IsRead(query, codeOf) }
 // IsWrite guesses from the text whether query writes. It is for simulated losses only.
 func IsWrite(query string) bool { return write.MatchString(codeOf(query)) }
 
-// Run sends a statement to a transaction, and returns the number of its rows.
-type Run func(statement string) (rows int64, err error)
+// MayJoin reports whether the queries may follow their prelude in the same message. In autocommit mode, that message is their transaction.
+func MayJoin(queries ...string) bool {
+	for _, query := range queries {
+		// A single word is the name of a statement that pgx has prepared.
+		if !strings.ContainsAny(query, " \t\n") || !plainStatement.MatchString(codeOf(transaction.Abridge(query))) {
+			return false
+		}
+	}
+	return true
+}
 
-// Transaction sends the claims of one transaction.
+// Run sends SQL text to a transaction.
+type Run func(text string) error
+
+// Transaction tracks the claims that the server has for one transaction.
 type Transaction struct {
-	Database *hold.Database
-	// sent has the claims that the server is known to have.
+	Locks *guard.Locks
+	// sent has the claims that the server has.
 	sent string
 	// isEntered is true if the server has also checked them, and holds their keys.
 	isEntered bool
 }
 
-// Before calls run, at most once, with the statement that must precede queries. Maintenance needs none: it writes no rows, and may be unable
-// to run in a transaction.
-func (t *Transaction) Before(holds hold.Set, queries []string, run Run) (err error) {
+// Before returns what must precede the queries, or nil. Maintenance needs nothing: it writes no rows, and may be unable to run in a transaction.
+//
+// The prelude counts as sent. So pass it to Send, or send it together with the queries and pass their outcome to After.
+func (t *Transaction) Before(holds hold.Set, queries ...string) (*Prelude, error) {
 	var codes []string
 	for _, query := range queries {
 		if code := codeOf(transaction.Abridge(query)); !maintenance.MatchString(code) {
@@ -65,26 +77,20 @@ func (t *Transaction) Before(holds hold.Set, queries []string, run Run) (err err
 		}
 	}
 	if codes == nil {
-		return nil
+		return nil, nil
 	}
 	if dropsClaims(codes, holds.IsChecked()) {
-		return errors.New("fencedlock: BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
+		return nil, errors.New("fencedlock: BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
 	}
+
 	holds.MarkUsed()
-	claims := holds.Claims()
-	switch {
-	case holds.IsChecked() && t.isEntered && t.sent == claims:
-	case holds.IsChecked() && (!precedesSnapshot.MatchString(codes[0]) || slices.ContainsFunc(codes, chainedCommit.MatchString)):
-		err = t.send(claims, true, run)
-	default:
-		// For a checked claim, enter would start the snapshot. It can wait for the next statement or the commit, because a claim never
-		// becomes current again.
-		err = t.send(claims, false, run)
-	}
+	// The check would start the snapshot. It can wait for the next statement or the commit, because a claim never becomes current again.
+	mayWait := precedesSnapshot.MatchString(codes[0]) && !slices.ContainsFunc(codes, chainedCommit.MatchString)
+	prelude := t.prelude(holds, !mayWait)
 	if slices.ContainsFunc(codes, ending.MatchString) {
 		t.Forget()
 	}
-	return err
+	return prelude, nil
 }
 
 // dropsClaims reports whether a write could run without its claims, or commit before their check. Nothing fits between the queries of a batch.
@@ -95,109 +101,47 @@ func dropsClaims(codes []string, isChecked bool) bool {
 
 // BeforeCommit gives the server the claims of all holds of the transaction, and has it check them, unless that has happened.
 func (t *Transaction) BeforeCommit(holds hold.Set, run Run) error {
-	if claims := holds.Claims(); claims != t.sent || holds.IsChecked() && !t.isEntered {
-		return t.send(claims, holds.IsChecked(), run)
-	}
-	return nil
+	return t.Send(t.prelude(holds, true), run)
 }
 
-// Forget records the transaction's end, or a rollback to a savepoint. Both can drop the claims and release their keys.
-func (t *Transaction) Forget() { t.sent, t.isEntered = "", false }
+// prelude returns nil if the server has all that it would send.
+func (t *Transaction) prelude(holds hold.Set, mayEnter bool) *Prelude {
+	claims := holds.Claims()
+	var entering hold.Set
+	if mayEnter {
+		entering = holds.Filter(needsEnter)
+	}
+	if claims == t.sent && (t.isEntered || entering == nil) {
+		return nil
+	}
 
-func (t *Transaction) send(claims string, enters bool, run Run) (err error) {
-	t.Forget()
-	switch {
-	case !enters:
-		_, err = run(setClaim(claims))
-	case !t.Database.IsGuarded():
-		_, err = run(fmt.Sprintf(enterIfGuarded, enter(claims), setClaim(claims)))
-	case strings.Contains(claims, "\n"):
-		_, err = run("select " + enter(claims))
-	default:
-		err = t.enterOne(claims, run)
+	t.sent, t.isEntered = claims, entering != nil
+	return newPrelude(claims, entering, t.Locks)
+}
+
+// Send sends a prelude, if there is one, as a message of its own.
+func (t *Transaction) Send(prelude *Prelude, run Run) error {
+	if prelude == nil {
+		return nil
 	}
-	if err == nil {
-		t.sent, t.isEntered = claims, enters
-	}
+	err := t.After(prelude, run(prelude.Text()))
 	// A failed transaction accepts only a rollback, which must get through. The server rejects anything else itself.
 	if State(err) == FailedTransaction {
 		return nil
 	}
-	return Classify(err)
-}
-
-// enterOne calls the lock's own function if the database is known to have it. That saves fencedlock.enter's search for it.
-func (t *Transaction) enterOne(claim string, run Run) error {
-	lock, _, _ := strings.Cut(claim, "=")
-	hash := sha256.Sum256([]byte(lock))
-	function := fmt.Sprintf(`fencedlock."lock:%x:enter"`, hash[:8])
-	if !t.Database.HasFunction(function) {
-		rows, err := run(fmt.Sprintf(enterAndFind, enter(claim), function))
-		if err == nil && rows == 2 {
-			t.Database.RememberFunction(function)
-		}
-		return err
-	}
-	_, err := run(fmt.Sprintf(enterDirectly, literal(claim), function))
-	if state := State(err); state == NoFunction || state == NoSchema {
-		t.Database.ForgetFunction(function)
-	}
 	return err
 }
 
-const (
-	// It has a second row if the function exists.
-	enterAndFind  = "select %s union all select null where to_regprocedure('%s(text,boolean)') is not null"
-	enterDirectly = "select set_config('fencedlock.claim', %[1]s, true), %[2]s(%[1]s::text, false)"
-)
-
-// Check is PostgreSQL's transaction.Checker.
-func Check(claims string, run func(string) error, work func() error) error {
-	if err := transaction.RequireOpen(run); err != nil {
-		return err
+// After takes the outcome of a message with the prelude, and returns its error.
+func (t *Transaction) After(prelude *Prelude, err error) error {
+	if err != nil {
+		t.Forget()
 	}
-	all := fmt.Sprintf(withEarlierClaims, literal(claims))
-	statement := "select set_config('fencedlock.claim', " + all + ", true)"
-	if hold.Parse(claims).IsChecked() {
-		statement = "select fencedlock.enter(" + all + ")"
-	}
-	if err := run(statement); err != nil {
-		return Classify(err)
-	}
-	if err := work(); err != nil {
-		return Classify(err)
-	}
-	err := run(fmt.Sprintf(requireClaims, literal(claims)))
-	if State(err) == NoTransaction {
-		return transaction.EndedEarly(err)
+	if IsMissing(err) && prelude.knownLock != "" {
+		t.Locks.Remove(prelude.knownLock)
 	}
 	return Classify(err)
 }
 
-// The claims of a surrounding check stay.
-const withEarlierClaims = `(select string_agg(distinct claim, chr(10))
-  from unnest(string_to_array(concat(current_setting('fencedlock.claim', true), chr(10), %s), chr(10))) claim where claim <> '')`
-
-// The claims end with the transaction.
-const requireClaims = `do $$ begin
-  if (string_to_array(current_setting('fencedlock.claim', true), chr(10)) @> string_to_array(%s, chr(10))) is not true then
-    raise 'the transaction has lost its claim' using errcode = '` + NoTransaction + `';
-  end if;
-end $$`
-
-// Calling a missing function would abort the transaction. The catalogue needs no privilege, so a role that may not call it still fails.
-const enterIfGuarded = `do $$ begin
-  if exists (select from pg_catalog.pg_proc where proname = 'enter' and pronamespace = pg_catalog.to_regnamespace('fencedlock')) then perform %s;
-  else %s; end if;
-end $$`
-
-func enter(claims string) string { return "fencedlock.enter(" + literal(claims) + ")" }
-
-// setClaim returns the statement that sets the claims of a transaction.
-//
-// Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters.
-func setClaim(claims string) string { return "set local fencedlock.claim = " + literal(claims) }
-
-func literal(text string) string {
-	return "E'" + special.ReplaceAllStringFunc(text, func(character string) string { return fmt.Sprintf(`\U%08x`, []rune(character)[0]) }) + "'"
-}
+// Forget records the transaction's end, or a rollback to a savepoint. Both can drop the claims and release their keys.
+func (t *Transaction) Forget() { t.sent, t.isEntered = "", false }

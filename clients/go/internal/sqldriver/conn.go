@@ -24,10 +24,21 @@ type Conn interface {
 // Finish takes the outcome of a statement, and returns its error. It is nil for a statement without claims, whose results stay the driver's.
 type Finish func(error) error
 
+// Statement is one execution of a query.
+type Statement struct {
+	Query string
+	Args  []driver.NamedValue
+	// IsPrepared is true if the driver already has the query, so that nothing can be added to it.
+	IsPrepared bool
+	// Holds has those whose claims the statement carries.
+	Holds         hold.Set
+	InTransaction bool
+}
+
 // Session sends claims on one connection.
 type Session interface {
-	// Claim prepares the connection for query, which may have no claims.
-	Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (Finish, error)
+	// Claim prepares the connection for a statement, which may have no claims.
+	Claim(ctx context.Context, statement Statement) (Finish, error)
 	// IsRead reports whether the text shows that query only reads.
 	IsRead(query string) bool
 	// Begin follows the start of a transaction.
@@ -39,6 +50,12 @@ type Session interface {
 	PrepareFailed()
 	// Reset precedes the connection's next use from the pool.
 	Reset()
+}
+
+// Joiner is a Session that can send some statements in one message with their claims. For any other, its methods return nil and no error.
+type Joiner interface {
+	JoinExec(ctx context.Context, statement Statement) (driver.Result, error)
+	JoinQuery(ctx context.Context, statement Statement) (driver.Rows, Finish, error)
 }
 
 func wrap(inner driver.Conn, newSession func(Conn) Session) (driver.Conn, error) {
@@ -79,20 +96,24 @@ type conn struct {
 
 func (c *conn) unwrap() Conn { return c.inner }
 
-// use returns the holds whose claims query carries.
-func (c *conn) use(ctx context.Context, query string) hold.Set {
-	return c.open.Use(ctx, func() bool { return c.session.IsRead(query) })
+// use adds the holds whose claims the statement carries.
+func (c *conn) use(ctx context.Context, statement *Statement) error {
+	statement.Holds = c.open.Use(ctx, func() bool { return c.session.IsRead(statement.Query) })
+	statement.InTransaction = c.open != nil
+	return loss.RefuseWrite(statement.Query, statement.Holds)
 }
 
-func (c *conn) claim(ctx context.Context, holds hold.Set, query string) (Finish, error) {
-	if err := loss.RefuseWrite(query, holds); err != nil {
+func (c *conn) exec(ctx context.Context, statement Statement, run func() (driver.Result, error)) (driver.Result, error) {
+	if err := c.use(ctx, &statement); err != nil {
 		return nil, err
 	}
-	return c.session.Claim(ctx, holds, query, c.open != nil)
-}
+	if joiner, ok := c.session.(Joiner); ok {
+		if result, err := joiner.JoinExec(ctx, statement); result != nil || err != nil {
+			return result, err
+		}
+	}
 
-func (c *conn) exec(ctx context.Context, query string, run func() (driver.Result, error)) (driver.Result, error) {
-	finish, err := c.claim(ctx, c.use(ctx, query), query)
+	finish, err := c.session.Claim(ctx, statement)
 	if err != nil {
 		return nil, err
 	}
@@ -104,8 +125,21 @@ func (c *conn) exec(ctx context.Context, query string, run func() (driver.Result
 	return result, finish(err)
 }
 
-func (c *conn) query(ctx context.Context, query string, run func() (driver.Rows, error)) (driver.Rows, error) {
-	finish, err := c.claim(ctx, c.use(ctx, query), query)
+func (c *conn) query(ctx context.Context, statement Statement, run func() (driver.Rows, error)) (driver.Rows, error) {
+	if err := c.use(ctx, &statement); err != nil {
+		return nil, err
+	}
+	if joiner, ok := c.session.(Joiner); ok {
+		inner, finish, err := joiner.JoinQuery(ctx, statement)
+		if err != nil {
+			return nil, err
+		}
+		if inner != nil {
+			return &rows{Rows: inner, finish: finish}, nil
+		}
+	}
+
+	finish, err := c.session.Claim(ctx, statement)
 	if err != nil {
 		return nil, err
 	}
@@ -129,14 +163,14 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 	if c.wouldSkip(ctx, args) {
 		return nil, driver.ErrSkip
 	}
-	return c.exec(ctx, query, func() (driver.Result, error) { return c.inner.ExecContext(ctx, query, args) })
+	return c.exec(ctx, Statement{Query: query, Args: args}, func() (driver.Result, error) { return c.inner.ExecContext(ctx, query, args) })
 }
 
 func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
 	if c.wouldSkip(ctx, args) {
 		return nil, driver.ErrSkip
 	}
-	return c.query(ctx, query, func() (driver.Rows, error) { return c.inner.QueryContext(ctx, query, args) })
+	return c.query(ctx, Statement{Query: query, Args: args}, func() (driver.Rows, error) { return c.inner.QueryContext(ctx, query, args) })
 }
 
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {

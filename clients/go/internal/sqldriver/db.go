@@ -25,9 +25,12 @@ func OpenDB(inner driver.Connector, newSession func(Conn) Session) DB {
 	spare.SetMaxIdleConns(pool.SpareConnections)
 	spare.SetConnMaxIdleTime(pool.SpareIdleTime)
 	// The application's own limit cannot be read, and may be what moves it to a new primary.
-	spare.SetConnMaxLifetime(10 * time.Second)
+	spare.SetConnMaxLifetime(30 * time.Second)
 	return DB{sql.OpenDB(connector{inner, newSession, spare}), spare}
 }
+
+// IsInUse reports whether a connection of the pool may be in a transaction.
+func (db DB) IsInUse() bool { return db.Pool.Stats().InUse > 0 }
 
 // Borrow calls use with a connection, without waiting for the pool. Like database/sql, it tries another one after driver.ErrBadConn.
 func (db DB) Borrow(ctx context.Context, use func(*sql.Conn) error) (err error) {

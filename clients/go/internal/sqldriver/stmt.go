@@ -34,7 +34,7 @@ type stmt struct {
 }
 
 func (s stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	return s.conn.exec(ctx, s.text, func() (driver.Result, error) { return s.exec(ctx, args) })
+	return s.conn.exec(ctx, Statement{Query: s.text, Args: args, IsPrepared: true}, func() (driver.Result, error) { return s.exec(ctx, args) })
 }
 
 func (s stmt) exec(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
@@ -45,7 +45,7 @@ func (s stmt) exec(ctx context.Context, args []driver.NamedValue) (driver.Result
 }
 
 func (s stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	return s.conn.query(ctx, s.text, func() (driver.Rows, error) {
+	return s.conn.query(ctx, Statement{Query: s.text, Args: args, IsPrepared: true}, func() (driver.Rows, error) {
 		if modern, ok := s.Stmt.(driver.StmtQueryContext); ok {
 			return modern.QueryContext(ctx, args)
 		}
@@ -85,8 +85,11 @@ type copyStmt struct {
 }
 
 func (c *conn) prepareCopy(ctx context.Context, query string) (driver.Stmt, error) {
-	holds := c.use(ctx, query)
-	finish, err := c.claim(ctx, holds, query)
+	statement := Statement{Query: query}
+	if err := c.use(ctx, &statement); err != nil {
+		return nil, err
+	}
+	finish, err := c.session.Claim(ctx, statement)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +100,7 @@ func (c *conn) prepareCopy(ctx context.Context, query string) (driver.Stmt, erro
 	if err != nil {
 		return nil, finish(err)
 	}
-	return copyStmt{stmt{inner, c, query}, holds, finish}, nil
+	return copyStmt{stmt{inner, c, query}, statement.Holds, finish}, nil
 }
 
 func (s copyStmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {

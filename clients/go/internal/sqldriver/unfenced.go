@@ -9,6 +9,7 @@ import (
 	"regexp"
 
 	fencedlock "fencedlock.dev/clients/go"
+	"fencedlock.dev/clients/go/internal/guard"
 	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/postgres"
 )
@@ -29,20 +30,22 @@ func OpenUnfenced(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	if name == "" {
 		return nil, nil
 	}
-	query := func(_ context.Context, statement string, _ ...any) (string, error) {
-		if statement != postgres.MaySkipFence {
-			return "", fmt.Errorf("fencedlock: %s cannot be fenced: use PostgreSQL, MySQL or MariaDB. %s", name, postgres.OffHint)
+
+	call := func(_ context.Context, request guard.Request) (string, error) {
+		if request.Call != guard.MaySkipFence && request.Call != guard.Install {
+			return "", fmt.Errorf("fencedlock: %s cannot be fenced: use PostgreSQL, MySQL or MariaDB. %s", name, guard.OffHint)
 		}
-		return postgres.True, nil
+		return guard.True, nil
 	}
-	check := func(_ string, _ func(string) error, work func() error) error { return work() }
-	return OpenDB(inner, func(Conn) Session { return unfenced{} }).Pool, fencedlock.NewWithChecker(query, check)
+	check := func(_ context.Context, _ hold.Set, _ func(string) error, work func() error) error { return work() }
+	db := OpenDB(inner, func(Conn) Session { return unfenced{} })
+	return db.Pool, fencedlock.New(guard.Database{Call: call, Check: check, IsInUse: db.IsInUse, Locks: new(guard.Locks)})
 }
 
 // unfenced passes statements on unchanged.
 type unfenced struct{}
 
-func (unfenced) Claim(context.Context, hold.Set, string, bool) (Finish, error) { return nil, nil }
+func (unfenced) Claim(context.Context, Statement) (Finish, error) { return nil, nil }
 
 func (unfenced) Commit(_ context.Context, tx driver.Tx, _ hold.Set) error { return tx.Commit() }
 

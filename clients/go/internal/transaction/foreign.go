@@ -2,9 +2,6 @@ package transaction
 
 import "fmt"
 
-// Checker runs work under claims, in the transaction of a driver that the library does not wrap. run sends one statement to that transaction.
-type Checker func(claims string, run func(string) error, work func() error) error
-
 // EndedEarly explains the error of a statement that needed the transaction after the work.
 func EndedEarly(err error) error {
 	return fmt.Errorf("fencedlock: the transaction ended inside Check, so its later statements were not fenced: "+

@@ -25,7 +25,7 @@ func Begin(ctx context.Context) *State { return &State{begun: hold.Of(ctx)} }
 // BeginSavepoint adds the holds of a nested transaction.
 func (s *State) BeginSavepoint(ctx context.Context) {
 	if own := hold.Of(ctx); s.defersRead(own) {
-		s.recordRead(own)
+		s.read = s.read.Union(own)
 	} else {
 		s.record(own)
 	}
@@ -37,13 +37,13 @@ func (s *State) BeginSavepoint(ctx context.Context) {
 // those that have ended, because it is none of their work.
 func (s *State) Use(ctx context.Context, isRead func() bool) hold.Set {
 	own := hold.Of(ctx)
+	own.NoteWorker()
 	if s == nil {
 		return own
 	}
 	if s.defersRead(own) && isRead() {
-		all := s.unchecked().Union(own)
-		s.recordRead(all)
-		all.MarkUsed()
+		s.read = s.unchecked().Union(own)
+		s.read.MarkUsed()
 		return nil
 	}
 
@@ -58,22 +58,11 @@ func (s *State) Use(ctx context.Context, isRead func() bool) hold.Set {
 
 // unchecked returns the holds in which the transaction has begun or read. One that it has sent stays even after a clean end.
 func (s *State) unchecked() hold.Set {
-	return s.begun.Union(s.read).Filter(func(h *hold.Hold) bool { return !h.HasEndedCleanly.Load() || slices.Contains(s.used, h) })
+	return s.begun.Union(s.read).Filter(func(h *hold.Hold) bool { return h.AppliesToCaller() || slices.Contains(s.used, h) })
 }
 
 func (s *State) defersRead(own hold.Set) bool {
 	return len(s.used) == 0 && s.unchecked().Union(own).DefersReads()
-}
-
-func (s *State) recordRead(holds hold.Set) {
-	if s.isEnded {
-		return
-	}
-	all := s.read.Union(holds)
-	for _, h := range all[len(s.read):] {
-		h.OpenTransactions.Add(1)
-	}
-	s.read = all
 }
 
 func (s *State) record(holds hold.Set) {
@@ -82,7 +71,6 @@ func (s *State) record(holds hold.Set) {
 	}
 	all := s.used.Union(holds)
 	for _, h := range all[len(s.used):] {
-		h.OpenTransactions.Add(1)
 		h.ClaimedTransactions.Add(1)
 	}
 	s.used = all
@@ -98,11 +86,7 @@ func (s *State) Holds() hold.Set {
 
 // End records a commit or rollback. Repeating it does nothing.
 func (s *State) End() {
-	for _, h := range s.read {
-		h.OpenTransactions.Add(-1)
-	}
 	for _, h := range s.used {
-		h.OpenTransactions.Add(-1)
 		h.ClaimedTransactions.Add(-1)
 	}
 	s.read, s.used, s.isEnded = nil, nil, true

@@ -40,7 +40,7 @@ func TestAnyCheckFencesAnUnwrappedPool(t *testing.T) {
 		// Otherwise the write before Check might have begun a snapshot.
 		f.ok(runOn(f.plain)("set session transaction isolation level read committed"))
 	}
-	f.ok(f.fences.WithRequireCheck().Hold(f.ctx, report, f.key, expired{}, func(ctx context.Context) error {
+	f.isLost(f.fences.WithRequireCheck().Hold(f.ctx, report, f.key, expired{}, func(ctx context.Context) error {
 		for _, expected := range []error{nil, fencedlock.ErrLostOwnership} {
 			tx, err := f.plain.Begin()
 			f.ok(err)
@@ -112,7 +112,7 @@ func TestMySQLCheckTellsAnOldSnapshotFromATakeover(t *testing.T) {
 	}
 
 	early := read()
-	f.ok(f.hold(func(ctx context.Context) error {
+	f.isLost(f.hold(func(ctx context.Context) error {
 		f.is(write(ctx, early), fencedlock.ErrStaleSnapshot)
 		unused, err := f.plain.Begin()
 		f.ok(err)

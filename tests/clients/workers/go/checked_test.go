@@ -38,9 +38,15 @@ func TestCheckedAnyOwnersLoseNoUpdate(t *testing.T) {
 	for i := 0; i < workers; i++ {
 		go func() {
 			for done := 0; done < increments; {
-				if err := f.hold(increment); err == nil {
-					done++
-				} else if !errors.Is(err, fencedlock.ErrLostOwnership) {
+				// The hold may also be lost after its write has committed.
+				err := f.hold(func(ctx context.Context) error {
+					err := increment(ctx)
+					if err == nil {
+						done++
+					}
+					return err
+				})
+				if err != nil && !errors.Is(err, fencedlock.ErrLostOwnership) {
 					results <- err
 					return
 				}
@@ -75,7 +81,7 @@ func TestCheckedPostgresTextThatBeginsWithASettingIsCheckedAtTheCommit(t *testin
 	f := setUp(t, "3")
 	text := "set transaction isolation level repeatable read; " + f.insert()
 	f.ok(f.hold(func(ctx context.Context) error { return exec(ctx, f.db, text) }))
-	f.ok(f.staleHold(func(ctx context.Context) error {
+	f.isLost(f.staleHold(func(ctx context.Context) error {
 		f.is(exec(ctx, f.db, text), fencedlock.ErrLostOwnership)
 		for _, ending := range []string{"", "; commit and chain"} {
 			f.is(f.db.transaction(ctx, func(tx database) error { return exec(ctx, tx, "set local work_mem = '1MB'; "+f.insert()+ending) }),
@@ -139,6 +145,8 @@ func TestCheckedMySQLTransactionThatAProcedureHasEndedBeginsAgain(t *testing.T) 
 	f := setUp(t, "3")
 	f.ok(exec(f.ctx, f.db, "create procedure p"+f.key+"() commit"))
 	f.is(f.hold(func(ctx context.Context) error {
+		f.fails(exec(ctx, f.db, "call p"+f.key+"()"), "AllowProcedures")
+		ctx = fencedlock.AllowProcedures(ctx)
 		return f.db.transaction(ctx, func(tx database) error {
 			f.ok(exec(ctx, tx, "call p"+f.key+"()"))
 			f.ok(exec(ctx, tx, f.insert()))

@@ -47,6 +47,8 @@ func (d pgxDatabase) do(ctx context.Context, words []string) (value string, err 
 	switch words[0] {
 	case "exec":
 		_, err = d.db.Exec(ctx, words[1])
+	case "bind":
+		_, err = d.db.Exec(ctx, words[1], words[2])
 	case "query":
 		err = d.db.QueryRow(ctx, words[1]).Scan(&value)
 	case "batch":

@@ -43,7 +43,7 @@ func TestAnyTransactionKeepsItsClaimAfterARollbackToASavepoint(t *testing.T) {
 	f := setUp(t, "3")
 	f.is(f.db.transaction(f.ctx, func(tx database) error {
 		f.ok(exec(f.ctx, tx, "savepoint early"))
-		f.ok(f.hold(func(ctx context.Context) error {
+		f.isLost(f.hold(func(ctx context.Context) error {
 			f.ok(exec(ctx, tx, "savepoint late"))
 			f.takeOver()
 			return nil
@@ -75,7 +75,7 @@ func TestAnyTransactionKeepsItsClaimInAnotherHoldsContext(t *testing.T) {
 // Without a trigger's claim or a check, the last statement would land.
 func TestPgxRejectsStatementsThatFollowTheEndOfTheirTransaction(t *testing.T) {
 	f := setUp(t, "3")
-	f.ok(f.staleHold(func(ctx context.Context) error {
+	f.isLost(f.staleHold(func(ctx context.Context) error {
 		for _, queries := range [][]string{
 			{"commit and chain", f.insert(), "commit and chain"},
 			{"savepoint a", "rollback to a", f.insert()},

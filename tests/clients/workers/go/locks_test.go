@@ -46,17 +46,18 @@ func TestLocksAreReleasedOnce(t *testing.T) {
 	lock := fencedlock.LockFuncs(func() {}, func() { releases++ })
 	ctx, release, err := f.fences.Acquire(f.ctx, report, f.key, lock)
 	f.ok(err)
-	_, releaseNested, err := f.fences.Acquire(ctx, report, f.key, lock)
+	_, releaseNested, err := f.fences.Acquire(ctx, report, f.key, fencedlock.Reentrant(lock))
 	f.ok(err)
 	releaseNested(nil)
-	f.equal(releases, 0)
+	releaseNested(nil)
+	f.equal(releases, 1)
 	release(nil)
 	release(&err)
-	f.equal(releases, 1)
+	f.equal(releases, 2)
 
 	defer func() {
 		f.equal(recover(), "in the work")
-		f.equal(releases, 2)
+		f.equal(releases, 3)
 	}()
 	_ = f.fences.Hold(f.ctx, report, f.key, lock, func(context.Context) error { panic("in the work") })
 }

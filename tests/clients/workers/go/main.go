@@ -104,6 +104,15 @@ func serve(connection net.Conn) {
 		log.Fatal(err)
 	}
 	defer closePool()
+	if len(words) > 6 {
+		_, direct, closeDirect, err := openers[access](urlOf(access, words[6], words[3], "direct"), words[4])
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer closeDirect()
+		fences = fences.WithTakesOn(direct)
+	}
+
 	s.opened = opened{pool, fences}
 	lastOpened.Store(&opened{pool, fences})
 	_ = s.block(context.Background(), pool, "")
@@ -171,7 +180,10 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 		return err
 	}
 	switch words[0] {
-	case "hold":
+	case "hold", "hold-procedures":
+		if words[0] == "hold-procedures" {
+			ctx = fencedlock.AllowProcedures(ctx)
+		}
 		return "", s.hold(ctx, words[1], words[2], words[3], func(ctx context.Context) error {
 			claims := fencedlock.Claims(ctx)
 			if words[1] != "several" {
@@ -181,7 +193,15 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 		})
 	case "claim":
 		text, _ := hex.DecodeString(words[1])
-		return "", s.block(fencedlock.WithClaim(ctx, string(text)), db, "")
+		claimed := fencedlock.WithClaim(ctx, string(text))
+		if err := context.Cause(claimed); err != nil {
+			return "", err
+		}
+		return "", s.block(claimed, db, "")
+	case "revoke":
+		return "", s.fences.Revoke(ctx, words[1], words[2])
+	case "install":
+		return "", s.fences.Install(ctx, words[1], strings.Join(words[2:], ""))
 	case "forwarded":
 		text, _ := hex.DecodeString(strings.Join(words[3:], ""))
 		receive := fencedlock.Forwarded
@@ -229,6 +249,19 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 	case "spawn":
 		s.spawned = func() error { return write(ctx) }
 		return "", nil
+	case "spawn-running":
+		results, resume := make(chan error, 1), make(chan struct{})
+		go func() {
+			_, err := s.pool.do(ctx, []string{"exec", words[1]})
+			results <- err
+			<-resume
+			results <- write(ctx)
+		}()
+		s.spawned = func() error {
+			close(resume)
+			return <-results
+		}
+		return "", <-results
 	case "propagate":
 		kept := fencedlock.WithClaim(ctx, fencedlock.Claims(ctx))
 		s.spawned = func() error { return write(kept) }
@@ -252,6 +285,12 @@ func (s *session) hold(ctx context.Context, kind, name, key string, work func(co
 	switch kind {
 	case "ordered":
 		return s.fences.HoldOrdered(ctx, name, ordered, work)
+	case "remote":
+		return s.fences.Hold(ctx, name, key, remoteLock{s}, work)
+	case "remote-waiting":
+		return s.fences.Hold(ctx, name, key, fencedlock.Waiting(remoteLock{s}), work)
+	case "remote-reentrant":
+		return s.fences.Hold(ctx, name, key, fencedlock.Reentrant(remoteLock{s}), work)
 	case "row":
 		return s.fences.Hold(ctx, name, key, rowLock{ordered}, work)
 	case "several":
@@ -263,6 +302,29 @@ func (s *session) hold(ctx context.Context, kind, name, key string, work func(co
 	}
 	mutex := redsync.New(pools...).NewMutex(key, redsync.WithTries(1), redsync.WithExpiry(10*time.Minute))
 	return s.fences.Hold(ctx, name, key, fencedredsync.Lock(mutex), work)
+}
+
+// remoteLock asks the test.
+type remoteLock struct{ *session }
+
+func (l remoteLock) ask(request string) string {
+	fmt.Fprintln(l.output, request)
+	l.input.Scan()
+	return l.input.Text()
+}
+
+func (l remoteLock) Acquire(context.Context) error {
+	if l.ask("acquire") != "yes" {
+		return fencedlock.ErrNotAcquired
+	}
+	return nil
+}
+
+func (l remoteLock) Release(context.Context) error {
+	if l.ask("release") != "ok" {
+		return errors.New("the lock has expired")
+	}
+	return nil
 }
 
 type orderedLock struct {

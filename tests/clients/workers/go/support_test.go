@@ -101,6 +101,13 @@ func (f fixture) takeOver() {
 	f.ok(f.hold(func(context.Context) error { return nil }))
 }
 
+// isLost expects the error of a hold that another worker has taken over, although its work has returned none.
+func (f fixture) isLost(err error) {
+	f.Helper()
+	f.is(err, fencedlock.ErrLostOwnership)
+	f.fails(err, "was lost before it ended")
+}
+
 func (f fixture) fails(err error, text string) {
 	f.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {

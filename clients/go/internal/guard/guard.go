@@ -1,0 +1,82 @@
+// Package guard describes what the holds need from the integration of a database. Start with Database.
+package guard
+
+import (
+	"context"
+
+	"fencedlock.dev/clients/go/internal/hold"
+)
+
+// Database is one pool, as the holds see it.
+type Database struct {
+	Call  Caller
+	Check Checker
+	// IsInUse is false if no connection of the pool can be in a transaction.
+	IsInUse func() bool
+	Locks   *Locks
+}
+
+// Caller runs a request in a transaction of its own at READ COMMITTED, and returns its answer. An error of the server has PostgreSQL's SQLSTATE.
+type Caller func(ctx context.Context, request Request) (string, error)
+
+// Checker runs work under the claims of the holds, in the transaction of a driver that the library does not wrap. run sends one statement to it.
+type Checker func(ctx context.Context, holds hold.Set, run func(string) error, work func() error) error
+
+// Request is a call of the worker protocol.
+type Request struct {
+	Call Call
+	// Lock is the FencedLock, as namespace/name.
+	Lock string
+	// Arguments are strings, booleans, numbers or nil.
+	Arguments []any
+	// LiftLimit ends the request's time limit, if it has one. A take that cannot answer Blocked calls it once it has a connection.
+	LiftLimit func()
+}
+
+// Call is the kind of a request.
+type Call int
+
+// The calls, with their arguments.
+const (
+	Ticket       Call = iota
+	BeginHold         // key, ticket, whether the lock waits, whether the take may block
+	EndHold           // claims, whether the work has succeeded
+	ExtendKey         // claim
+	Mode              // only on MySQL
+	Floor             // only on PostgreSQL
+	TakeOrdered       // floor, token, holder
+	MaySkipFence      // answers True or anything else
+	Install           // the SQL
+)
+
+// True is the answer of MaySkipFence if the lock has no guard that enforces.
+const True = "true"
+
+// The first word of the answer to BeginHold.
+const (
+	Taken   = "taken"
+	Refused = "refused"
+	Blocked = "blocked"
+	Busy    = "busy"
+)
+
+// The modes of a guard. That of a test database refuses former owners, but no code that must change.
+const (
+	Enforced = "enforced"
+	Observed = "observed"
+	Testing  = "testing"
+	Removed  = "removed"
+)
+
+// What a guard says about a claim. The other answers are "required" and "unknown".
+const (
+	// Optional means that the claim is current, and the workers' writes pass without it.
+	Optional = "optional"
+	Lost     = "lost"
+)
+
+// OffHint ends the errors for a database that has no guard.
+const OffHint = "For tests and development, set FENCEDLOCK_FENCING=off"
+
+// Missing begins the error for a lock without a guard.
+func Missing(lock string) string { return "fencedlock: this database has no guard for " + lock }
