@@ -2,9 +2,11 @@
 
 `postgres` and `mysql` time a short hold of one client with the Python library, with durable commits: it acquires a Redis lock, runs one
 transaction with a SELECT and an UPDATE, and releases the lock. The sides are the plain lock, a hand-written fence, and fencedlock.
-Each sample is the mean of one round, and the samples of all sides are in the same order.
+Each sample is the mean of one round, and the samples of all sides are in the same order. They also report the median over the rounds of
+fencedlock's time divided by the hand-written fence's, and each side's round trips to the database.
 
-`counts` reports the counts of tests/clients/test_cost.py.
+`counts` reports the counts of tests/clients/test_cost.py, and `round-trips` those of test_round_trips.py. Both take the names of
+workers, such as `python`, and otherwise use all.
 """
 
 # The modules of tests/clients are not type-checked, and the two drivers have no common type.
@@ -13,13 +15,14 @@ Each sample is the mean of one round, and the samples of all sides are in the sa
 
 import json
 import os
+import statistics
 import sys
 import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +34,7 @@ import pymysql
 import servers
 from libraries import Libraries, languages
 from psycopg_pool import ConnectionPool
+from relay import counting_relay
 from session import REPORT, MySqlRun, Run
 
 IS_TINY = bool(os.environ.get("FENCEDLOCK_BENCH_TINY"))
@@ -53,11 +57,17 @@ class FormerOwner(Exception):
 
 
 @dataclass(frozen=True)
-class Database:
+class Server:
     name: str
     pid: int
     # A `Run` of tests/clients/session.py.
     run: Any
+    # Opens the connections of all sides through a port.
+    connect: Callable[[ExitStack, int], "Database"]
+
+
+@dataclass(frozen=True)
+class Database:
     # On a connection without the library.
     transaction: Transaction
     # The hand-written fence: a committed increment that returns the epoch, and the query that locks it.
@@ -71,14 +81,13 @@ def report(name: str, unit: str, samples: Sequence[float]) -> None:
     print(json.dumps({"name": name, "unit": unit, "samples": samples}), flush=True)
 
 
-def start_postgres(stack: ExitStack, directory: Path, redis_port: int, schema: str, is_durable: bool) -> tuple[Any, str]:
-    """Returns a `Run` and the database's URL."""
+def start_postgres(stack: ExitStack, directory: Path, redis_port: int, schema: str, is_durable: bool) -> Any:
     server = stack.enter_context(servers.postgres(directory, is_durable))
     server.create("checked")
     connection = stack.enter_context(server.connect("checked"))
     connection.execute(schema)
     server.guard("checked", servers.boundary("Postgres", REPORT, transactions={}, writerRoles=["shop"]))
-    return Run(connection, [redis_port]), server.url("checked")
+    return Run(connection, [redis_port])
 
 
 def start_mysql(stack: ExitStack, directory: Path, redis_port: int, schema: str, is_durable: bool) -> Any:
@@ -88,8 +97,19 @@ def start_mysql(stack: ExitStack, directory: Path, redis_port: int, schema: str,
     return MySqlRun(server, [redis_port])
 
 
-def postgres(stack: ExitStack, directory: Path, redis_port: int) -> Database:
-    run, url = start_postgres(stack, directory, redis_port, TABLES, is_durable=True)
+def postgres(stack: ExitStack, directory: Path, redis_port: int) -> Server:
+    run = start_postgres(stack, directory, redis_port, TABLES, is_durable=True)
+    return Server("pg", int((directory / "postgres/data/postmaster.pid").read_text().split()[0]), run, connect_postgres)
+
+
+def mysql(stack: ExitStack, directory: Path, redis_port: int) -> Server:
+    run = start_mysql(stack, directory, redis_port, f"use shop; {TABLES}", is_durable=True)
+    name = "mariadb" if "MariaDB" in run.server.query("select version()")[0][0] else "mysql"
+    return Server(name, int((directory / "mysql/pid").read_text()), run, connect_mysql)
+
+
+def connect_postgres(stack: ExitStack, port: int) -> Database:
+    url = f"postgresql://shop:shop@127.0.0.1:{port}/checked?sslmode=disable"
     plain, fenced = (
         stack.enter_context(ConnectionPool(url, min_size=1, kwargs={"autocommit": True, **options}))
         for options in [{}, {"cursor_factory": fencedlock.psycopg.Cursor}]
@@ -107,9 +127,6 @@ def postgres(stack: ExitStack, directory: Path, redis_port: int) -> Database:
             return int(connection.execute("update fences set epoch = epoch + 1 where name = 'report' returning epoch").fetchall()[0][0])
 
     return Database(
-        name="pg",
-        pid=int((directory / "postgres/data/postmaster.pid").read_text().split()[0]),
-        run=run,
         transaction=lambda: transaction(plain),
         take=take,
         read_epoch="select epoch from fences where name = 'report' for share",
@@ -118,11 +135,9 @@ def postgres(stack: ExitStack, directory: Path, redis_port: int) -> Database:
     )
 
 
-def mysql(stack: ExitStack, directory: Path, redis_port: int) -> Database:
-    run = start_mysql(stack, directory, redis_port, f"use shop; {TABLES}", is_durable=True)
+def connect_mysql(stack: ExitStack, port: int) -> Database:
     plain, fenced = (
-        stack.enter_context(pymysql.connect(host="127.0.0.1", port=run.server.port, user="shop", database="shop", autocommit=True, ssl_disabled=True))
-        for _ in range(2)
+        stack.enter_context(pymysql.connect(host="127.0.0.1", port=port, user="shop", database="shop", autocommit=True, ssl_disabled=True)) for _ in range(2)
     )
     fencedlock.mysql.install(fenced)
 
@@ -143,9 +158,6 @@ def mysql(stack: ExitStack, directory: Path, redis_port: int) -> Database:
             return int(cursor.lastrowid)
 
     return Database(
-        name="mariadb" if "MariaDB" in run.server.query("select version()")[0][0] else "mysql",
-        pid=int((directory / "mysql/pid").read_text()),
-        run=run,
         transaction=lambda: transaction(plain),
         take=take,
         read_epoch="select epoch from fences where name = 'report' lock in share mode",
@@ -154,9 +166,9 @@ def mysql(stack: ExitStack, directory: Path, redis_port: int) -> Database:
     )
 
 
-def sides_of(database: Database) -> dict[str, Side]:
+def sides_of(database: Database, run: Any) -> dict[str, Side]:
     def lock() -> Any:
-        return database.run.redis[0].lock(database.run.key, timeout=60, blocking=False)
+        return run.redis[0].lock(run.key, timeout=60, blocking=False)
 
     def work(cursor: Any) -> None:
         cursor.execute("select balance from accounts where id = 1")
@@ -179,7 +191,7 @@ def sides_of(database: Database) -> dict[str, Side]:
                 work(cursor)
 
     def fenced(stall: Callable[[], object]) -> None:
-        with database.fences.hold(REPORT, database.run.key, lock()):
+        with database.fences.hold(REPORT, run.key, lock()):
             stall()
             with database.fenced_transaction() as cursor:
                 work(cursor)
@@ -218,61 +230,102 @@ def run_round(side: Side, server: int) -> tuple[float, float]:
     return elapsed * 1e3 / holds, cpu / 1e6 / holds
 
 
-def time_holds(database: Database) -> None:
-    sides = sides_of(database)
+def time_holds(stack: ExitStack, server: Server) -> None:
+    database = server.connect(stack, server.run.port)
+    sides = sides_of(database, server.run)
     assert_refused(sides["hand_written"], database.take, FormerOwner)
-    assert_refused(sides["fencedlock"], database.run.take, fencedlock.LostOwnership)
+    assert_refused(sides["fencedlock"], server.run.take, fencedlock.LostOwnership)
     # The first round warms the connections and is not reported.
     for side in sides.values():
-        run_round(side, database.pid)
+        run_round(side, server.pid)
 
     names = list(sides)
     rounds: dict[str, list[tuple[float, float]]] = {name: [] for name in names}
     for number in range(ROUNDS):
         first = number % len(names)
         for name in names[first:] + names[:first]:
-            rounds[name].append(run_round(sides[name], database.pid))
+            rounds[name].append(run_round(sides[name], server.pid))
 
     for name, samples in rounds.items():
-        report(f"{database.name}_short_hold_{name}_ms", "ms", [elapsed for elapsed, _ in samples])
-        report(f"{database.name}_short_hold_{name}_server_cpu_ms", "ms", [cpu for _, cpu in samples])
+        report(f"{server.name}_short_hold_{name}_ms", "ms", [elapsed for elapsed, _ in samples])
+        report(f"{server.name}_short_hold_{name}_server_cpu_ms", "ms", [cpu for _, cpu in samples])
+    ratios = [ours / theirs for (ours, _), (theirs, _) in zip(rounds["fencedlock"], rounds["hand_written"], strict=True)]
+    report(f"{server.name}_short_hold_over_hand_written", "ratio", [statistics.median(ratios)])
 
 
-def count(stack: ExitStack, directory: Path, redis_port: int) -> None:
+def count_short_holds(server: Server) -> None:
+    """The relay takes time, so these are not the connections that are timed."""
+    with counting_relay(server.run.port) as relay, ExitStack() as stack:
+        for name, side in sides_of(server.connect(stack, relay.port), server.run).items():
+            counts = []
+            for _ in range(costs.WARMING_ROUNDS * 2):
+                before = relay.round_trips
+                side(lambda: None)
+                counts.append(relay.round_trips - before)
+            report(f"{server.name}_short_hold_{name}_round_trips", "round trips", [min(counts)])
+
+
+def start_both(stack: ExitStack, directory: Path, redis_port: int) -> tuple[Any, Any]:
+    """Returns a `Run` on PostgreSQL and one on MySQL, with the tables of the tests."""
     tests = servers.ROOT / "tests/clients"
-    on_postgres, _ = start_postgres(stack, directory, redis_port, (tests / "schema.sql").read_text(), is_durable=False)
-    on_mysql = start_mysql(stack, directory, redis_port, (tests / "schema-mysql.sql").read_text(), is_durable=False)
+    return (
+        start_postgres(stack, directory, redis_port, (tests / "schema.sql").read_text(), is_durable=False),
+        start_mysql(stack, directory, redis_port, (tests / "schema-mysql.sql").read_text(), is_durable=False),
+    )
+
+
+def workers(directory: Path, redis_port: int, names: Sequence[str]) -> Iterator[tuple[str, Any, int]]:
+    """Starts each worker in turn, and yields its name, its `Language` and its port."""
     libraries = Libraries(directory)
+    for name in names or [name for name, language in languages().items() if language.is_main or not IS_TINY]:
+        with libraries.worker(name, {"REDIS_PORTS": str(redis_port)}) as port:
+            yield name, languages()[name], port
+
+
+def count_round_trips(stack: ExitStack, directory: Path, redis_port: int, names: Sequence[str]) -> None:
+    on_postgres, on_mysql = start_both(stack, directory, redis_port)
+    many_writes, integrations = (2, 1) if IS_TINY else (100, None)
+
+    for _, language, port in workers(directory, redis_port, names):
+        for server, run, accesses in [("pg", on_postgres, language.postgres), ("mysql", on_mysql, language.mysql)]:
+            for access in accesses[:integrations]:
+                for figure, added in asdict(costs.added_cost(port, access, run, many_writes)).items():
+                    report(f"{server}_{access}_{figure}", "connections" if figure == "new_connections" else "added round trips", [added])
+
+
+def count(stack: ExitStack, directory: Path, redis_port: int, names: Sequence[str]) -> None:
+    on_postgres, on_mysql = start_both(stack, directory, redis_port)
     holds, integrations = (costs.SESSIONS, 1) if IS_TINY else (costs.HOLDS, None)
 
     connections: dict[str, list[int]] = defaultdict(list)
-    for name, language in languages().items():
-        if IS_TINY and not language.is_main:
-            continue
+    for name, language, port in workers(directory, redis_port, names):
         library = "java" if name.startswith("spring") else name.partition("_")[0]
-        with libraries.worker(name, {"REDIS_PORTS": str(redis_port)}) as port:
-            if name == "java":
-                report("mysql_short_hold_statements", "statements", [len(costs.statements_of_short_hold(port, language.mysql[0], on_mysql))])
-            for run, accesses in [(on_postgres, language.postgres), (on_mysql, language.mysql)]:
-                connections[library] += [costs.connections_for_holds(port, access, run, holds) for access in accesses[:integrations]]
+        if name == "java":
+            report("mysql_short_hold_statements", "statements", [len(costs.statements_of_short_hold(port, language.mysql[0], on_mysql))])
+        for run, accesses in [(on_postgres, language.postgres), (on_mysql, language.mysql)]:
+            connections[library] += [costs.connections_for_holds(port, access, run, holds) for access in accesses[:integrations]]
 
     for library, counts in connections.items():
         report(f"connections_for_{costs.HOLDS}_holds_{library}", "connections", [max(counts)])
 
 
 def main() -> None:
-    if sys.argv[1:] not in (["postgres"], ["mysql"], ["counts"]):
-        sys.exit("usage: hack/bench/holds.sh postgres|mysql|counts")
+    part, *names = sys.argv[1:] or [""]
+    timed, counted = {"postgres": postgres, "mysql": mysql}, {"counts": count, "round-trips": count_round_trips}
+    if not (part in timed and not names or part in counted and set(names) <= set(languages())):
+        sys.exit(f"usage: hack/bench/holds.sh postgres | mysql | counts [WORKER…] | round-trips [WORKER…]\nworkers: {' '.join(languages())}")
 
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="fencedlock-holds-")))
         # As root, the servers run as another user.
         directory.chmod(0o755)
         redis_port = stack.enter_context(servers.redis_server(directory))
-        if sys.argv[1] == "counts":
-            count(stack, directory, redis_port)
+        if part in counted:
+            counted[part](stack, directory, redis_port, names)
         else:
-            time_holds((postgres if sys.argv[1] == "postgres" else mysql)(stack, directory, redis_port))
+            server = timed[part](stack, directory, redis_port)
+            time_holds(stack, server)
+            count_short_holds(server)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures what a hold costs with the worker libraries, on private servers: see benches/holds.py.
 #
-# usage: [FENCEDLOCK=binary] [FENCEDLOCK_BENCH_TINY=1] [MYSQL_SERVER=binary] hack/bench/holds.sh postgres|mysql|counts
+# usage: [FENCEDLOCK=binary] [FENCEDLOCK_BENCH_TINY=1] [MYSQL_SERVER=binary] hack/bench/holds.sh postgres | mysql | counts [WORKER…] | round-trips [WORKER…]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

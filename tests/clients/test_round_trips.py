@@ -14,8 +14,9 @@ WITHOUT_PIPELINE = replace(ON_POSTGRES, each_autocommit_write=1, each_autocommit
 ON_MYSQL = AddedCost(6, 6, 6, each_autocommit_write=4, each_autocommit_read=4, new_connections=0)
 # The integrations with other limits than their server's.
 LIMITS = {
-    **dict.fromkeys(["asyncpg", "sqlalchemy-asyncpg", "sqlalchemy-psycopg2", "django-psycopg2", "rails"], WITHOUT_PIPELINE),
     **dict.fromkeys(["node-pg", "node-knex", "node-sequelize", "node-typeorm"], WITHOUT_PIPELINE),
+    # asyncpg sends Sync after each prepared statement, so `enter` and COMMIT each need a round trip.
+    **dict.fromkeys(["asyncpg", "sqlalchemy-asyncpg"], replace(ON_POSTGRES, each_autocommit_write=2, each_autocommit_read=2)),
     # database/sql cannot join a COMMIT to a query.
     "sql": replace(ON_POSTGRES, each_autocommit_read=2),
 }
