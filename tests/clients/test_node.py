@@ -1,4 +1,4 @@
-"""What only the Node library needs: its asynchronous context, the query forms of node-postgres, the drivers that need `check`, and its type declarations."""
+"""What only the Node library needs: its asynchronous context, the query forms of node-postgres, Prisma, postgres.js, `check`, and its type declarations."""
 
 import functools
 import os
@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from conftest import scenarios_database
 from languages.node import application
 from libraries import packaged
 from servers import CLIENTS, TIMEOUT, Postgres, run
@@ -33,10 +34,10 @@ def run_tests(file: str, installed: Path, *options: str, **variables: str) -> st
     return run("node", "--no-deprecation", "--test-reporter=spec", *options, file, cwd=installed, env=inherited | variables, timeout=TIMEOUT)
 
 
-def run_check_tests(directory: Path, url: str, stack: str, guard: str) -> None:
+def run_check_tests(directory: Path, url: str, stack: str, guard: str, file: str = "check.test.mjs") -> None:
     extra = ["node-extra"] if "typeorm" in stack else []
     installed = with_prisma(directory) if "prisma" in stack else application(directory, "node-frameworks", *extra)
-    run_tests("check.test.mjs", installed, DATABASE_URL=url, STACK=stack, GUARD=guard)
+    run_tests(file, installed, DATABASE_URL=url, STACK=stack, GUARD=guard)
 
 
 @pytest.mark.usefixtures("database")
@@ -53,7 +54,7 @@ def test_node_postgres_enters_each_transaction(installed: Path, postgres: Postgr
     "stack",
     [
         "postgres.js",
-        *(pytest.param(stack, marks=slow) for stack in ["prisma", "prisma-instrumented-pool"]),
+        *(pytest.param(stack, marks=slow) for stack in ["prisma", "prisma-own-pool"]),
         pytest.param("mysql2", marks=on_mysql),
         *(pytest.param(f"mysql2-{framework}", marks=[on_mysql, slow]) for framework in ["knex", "sequelize", "typeorm"]),
     ],
@@ -68,18 +69,24 @@ def test_check_fences_a_transaction(request: pytest.FixtureRequest, directory: P
     run_check_tests(directory, url, stack, guard)
 
 
+@pytest.mark.parametrize(
+    ("stack", "guard"),
+    [("prisma", "checked"), ("postgres.js", "checked"), *(pytest.param(stack, "triggers", marks=slow) for stack in ["prisma-own-pool", "postgres.js"])],
+)
+def test_unchanged_writes_are_fenced(request: pytest.FixtureRequest, directory: Path, postgres: Postgres, stack: str, guard: str) -> None:
+    database = request.getfixturevalue("checked_database" if guard == "checked" else "database")
+    run_check_tests(directory, postgres.url(database.info.dbname), stack, guard, "unchanged.test.mjs")
+
+
 @pytest.mark.usefixtures("checked_database")
-def test_no_stale_write_of_prisma_lands_under_traffic(directory: Path, postgres: Postgres) -> None:
-    """One scenario of the slow cases above. Prisma batches across requests, which no other stack does."""
-    only = "--test-name-pattern=under traffic"
-    report = run_tests("check.test.mjs", with_prisma(directory), only, DATABASE_URL=postgres.url("checked"), STACK="prisma", GUARD="checked")
-    assert "pass 1\n" in report
+def test_prisma_keeps_its_limits_and_its_migration_installs_the_guard(directory: Path, postgres: Postgres) -> None:
+    with scenarios_database(postgres, "prisma_migration"):
+        run_tests("prisma.test.mjs", with_prisma(directory), DATABASE_URL=postgres.url("checked"), UNGUARDED_URL=postgres.url("prisma_migration"))
 
 
-@slow
-@pytest.mark.usefixtures("database")
-def test_a_hold_that_relies_on_the_context_of_prisma_is_refused(directory: Path, postgres: Postgres) -> None:
-    run_tests("prisma.test.mjs", with_prisma(directory), DATABASE_URL=postgres.url("scenarios"))
+@pytest.mark.usefixtures("checked_database")
+def test_a_hold_keeps_the_protection_of_its_lock(installed: Path, postgres: Postgres, redis_ports: list[int]) -> None:
+    run_tests("holds.test.mjs", installed, DATABASE_URL=postgres.url("checked"), REDIS_PORT=str(redis_ports[0]))
 
 
 @slow

@@ -1,25 +1,33 @@
 // What the library needs from a database, whichever server and driver it has.
 
+import type { Scope } from "./claims";
 import { FencingError } from "./errors";
+import type { TimeLimit } from "./lender";
 
 /** Runs one SQL statement without parameters in the caller's transaction. Its result is ignored. */
 export type Run = (sql: string) => PromiseLike<unknown>;
 
 /** The guard's functions. */
-export type Routine = "ticket" | "take_checked" | "extend_key" | "claim_state" | "floor" | "take";
+export type Routine = "ticket" | "begin_hold" | "end_hold" | "extend_key" | "floor" | "take";
+
+export type Value = string | boolean | null;
 
 export interface DatabaseAccess {
   /** True if the application's queries do not carry the claims by themselves. */
   readonly needsCheck: boolean;
-  /** Commits a transaction of its own at READ COMMITTED, and returns the result as text. */
-  call(routine: Routine, values: string[]): Promise<string>;
+  /** False only if the library sees the driver's transactions, and none is open in this process. */
+  mayBeInTransaction(): boolean;
+  /** Sends one message, which is a transaction of its own, and returns the result as text. The values are those of PostgreSQL's function. */
+  call(routine: Routine, name: string, values: Value[], limit?: TimeLimit): Promise<string>;
   /** Like `call`, for any expression. Only PostgreSQL has it. */
-  selectAlone?(expression: string, values: (string | null)[]): Promise<string>;
+  selectAlone?(expression: string): Promise<string>;
+  /** Runs the statement that installs a guard. */
+  install(sql: string): Promise<void>;
   isMissingRoutine(error: unknown): boolean;
   /** True if the lock has no enforcing guard here. */
   maySkipFence(name: string): Promise<boolean>;
   /** Fences the transaction in which `run` runs its statements, and calls `work`. Without claims, it sends nothing. */
-  check<T>(run: Run, claims: readonly string[], work?: () => T | PromiseLike<T>): Promise<T | undefined>;
+  check<T>(run: Run, active: readonly Scope[], work?: () => T | PromiseLike<T>): Promise<T | undefined>;
 }
 
 export function endedEarly(cause: unknown): FencingError {

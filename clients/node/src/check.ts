@@ -1,7 +1,7 @@
 // The explicit call that fences a transaction of a driver that the library does not instrument.
 
 import type { DatabaseAccess, Run } from "./access";
-import { claimsOf, runWith, type Scope } from "./claims";
+import { detach, runWith, type Scope } from "./claims";
 import type { Awaitable } from "./locks";
 import { simulatedLoss } from "./simulation";
 
@@ -27,18 +27,19 @@ export function checkFor(access: DatabaseAccess, active: readonly Scope[]): Chec
       for (const scope of active) scope.wasChecked = true;
       return work?.();
     };
-    const result = await runWith(active, () => access.check(awaitable(run), claimsOf(active), work && checked));
+    const result = await runWith(active, () => access.check(detached(run), active, work && checked));
     if (!work) checked();
     return result;
   }
   return check as Check;
 }
 
-/** Many drivers send a query only when it is awaited, so one that is not returned would never run. */
-function awaitable(run: Run): Run {
-  return (sql) => {
-    const query = run(sql) as PromiseLike<unknown> | undefined;
-    if (typeof query?.then !== "function") throw new TypeError("the function that is passed to check() must return the promise of its query");
-    return query;
-  };
+/** Its statements carry the claims themselves. Many drivers send a query only when it is awaited, so one that is not returned would never run. */
+function detached(run: Run): Run {
+  return (sql) =>
+    detach(async () => {
+      const query = run(sql) as PromiseLike<unknown> | undefined;
+      if (typeof query?.then !== "function") throw new TypeError("the function that is passed to check() must return the promise of its query");
+      return await query;
+    });
 }

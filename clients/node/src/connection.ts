@@ -1,9 +1,11 @@
 // Sends the claim on one client. Start from Connection.enqueue.
 
-import { bind, claimsOf, isChecked, processWide, type Scope, scopes } from "./claims";
+import { claimsOf, countAsRunning, isChecked, processWide, type Scope } from "./claims";
 import type { Client, QueryConfig } from "./driver";
 import { isMissingFunction, translate } from "./errors";
-import { ANY_STATEMENT, enter, enterAndFind, enterDirectly, isBegin, isRead, lockFunction, type Plan, plan, setClaim } from "./sql";
+import { setAndEnter, setClaims } from "./guard";
+import { type Execute, KnownGuards } from "./known-guards";
+import { ANY_STATEMENT, isBegin, isRead, type Plan, plan } from "./sql";
 import { TransactionClaims } from "./transaction";
 
 /** A caller's query, which has not been given to node-postgres yet. */
@@ -11,6 +13,8 @@ export interface Request {
   readonly config: QueryConfig;
   /** Sends it, and settles when the server has answered. */
   send(): Promise<void>;
+  /** Like `send`, with another statement before it in the same round trip and transaction. Not every request has it. */
+  readonly sendAfter?: ((first: string) => Promise<void>) | undefined;
   /** Exactly one of these is called, after the library's own transaction has ended. */
   succeed(): void;
   fail(error: unknown): void;
@@ -20,11 +24,12 @@ type TransactionStatus = "I" | "T" | "E";
 const IDLE = "I";
 const OPEN = "T";
 
-type Execute = (sql: string) => Promise<unknown>;
+const inTransaction = processWide("connections-in-transaction", new Set<Connection>());
 
-const FIND_ENTER = "select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace where n.nspname = 'fencedlock' and p.proname = 'enter'";
-const MAX_FUNCTIONS = 256;
-const unguardedWarning = processWide("unguarded-warning", { isLogged: false });
+/** Nothing links a transaction to the request that has begun it, so any open one may be the caller's. */
+export function isAnyTransactionOpen(): boolean {
+  return inTransaction.size > 0;
+}
 
 function ignore(): void {}
 
@@ -41,9 +46,7 @@ export class Connection {
   /** The server's word, because quoted text can make the SQL ambiguous. */
   private sawBegin = false;
   private transaction = new TransactionClaims();
-  private hasEnter = false;
-  /** The locks' own functions that are known to exist. */
-  private readonly functions = new Set<string>();
+  private readonly guards = new KnownGuards();
   /** The server also answers ROLLBACK to a rollback to a savepoint, after which the transaction continues. */
   private mayRollBackToSavepoint = false;
   /** The holds that have used the current or last transaction. */
@@ -62,6 +65,7 @@ export class Connection {
     client.connection?.on("readyForQuery", (message: { status: TransactionStatus }) => {
       this.status = message.status;
       if (this.status === IDLE) this.transaction = new TransactionClaims();
+      inTransaction[this.status === IDLE ? "delete" : "add"](this);
       this.updateErrorListener();
     });
     client.connection?.on("commandComplete", ({ text }: { text: string }) => {
@@ -70,16 +74,19 @@ export class Connection {
       // With AND CHAIN, the next transaction begins before the connection is idle.
       if (text === "COMMIT" || (text === "ROLLBACK" && !this.mayRollBackToSavepoint)) this.transaction = new TransactionClaims();
     });
-    client.connection?.on("end", () => this.forgetHolds());
+    client.connection?.on("end", () => {
+      inTransaction.delete(this);
+      this.forgetHolds();
+    });
   }
 
-  get hasOpenTransaction(): boolean {
+  private get hasOpenTransaction(): boolean {
     return this.status !== undefined && this.status !== IDLE;
   }
 
   /** True if a take may have to wait for this connection's transaction, or would with fencing on. */
-  hasWrittenIn(scope: Scope): boolean {
-    return scope.claim ? this.transaction.hasUsed(scope.claim) : this.unfencedWrites.has(scope);
+  mayLockKeyOf(scope: Scope): boolean {
+    return this.hasOpenTransaction && (scope.claim ? this.transaction.hasUsed(scope.claim) : this.unfencedWrites.has(scope));
   }
 
   /** Call it for each query, also with fencing off. A read counts too, because a function may write. */
@@ -119,17 +126,18 @@ export class Connection {
   }
 
   enqueue(active: readonly Scope[], request: Request): void {
-    // The hold may end cleanly while the query waits for its turn.
-    const current = bind(scopes);
+    const stopCounting = countAsRunning(active);
     this.waiting++;
     this.updateErrorListener();
     this.drained = this.drained.then(async () => {
       let report = () => request.succeed();
       try {
-        await this.run(current().filter((scope) => active.includes(scope)), request);
+        await this.run(active, request);
       } catch (error) {
+        if (isMissingFunction(error)) this.guards.forget();
         report = () => request.fail(translate(error));
       }
+      stopCounting();
       this.waiting--;
       this.updateErrorListener();
       // Outside this promise, an exception from the caller's callback is uncaught as usual and does not stop the queue.
@@ -173,6 +181,8 @@ export class Connection {
 
     const statement = text === undefined ? ANY_STATEMENT : plan(text);
     const wasIdle = this.status === IDLE;
+    if (statement.isPlain && request.sendAfter && (wasIdle || this.status === OPEN)) return this.sendWithClaims(claims, request, execute);
+
     if (wasIdle && statement.writes) {
       await this.sendInOwnTransaction(claims, statement, request, execute);
     } else {
@@ -198,11 +208,19 @@ export class Connection {
     if (this.status === IDLE || !isRead(text)) return false;
 
     this.transaction.addRead(active);
-    if (this.status === OPEN && plan(text).needsEnter && (await this.findEnter(execute))) {
-      for (const scope of this.transaction.unchecked) scope.wasChecked = true;
-    }
+    // Its first write or its commit will check these.
+    if (this.status === OPEN && plan(text).needsEnter) await this.guards.claimsToEnter(claimsOf(this.transaction.unchecked), this.holds, execute);
     await request.send();
     return true;
+  }
+
+  /** The usual case, which adds no round trip. */
+  private async sendWithClaims(claims: readonly string[], request: Request, execute: Execute): Promise<void> {
+    const carried = this.status === IDLE ? claims : this.transaction.add(claims, claims.length === 0 ? undefined : this.holds);
+    if (carried.some(isChecked) && this.transaction.hasEntered(carried)) return request.send();
+
+    await request.sendAfter!(setAndEnter(carried, await this.guards.claimsToEnter(carried, this.holds, execute)));
+    if (this.status === OPEN) this.transaction.setEntered(carried);
   }
 
   private async prepareOpenTransaction(claims: readonly string[], statement: Plan, execute: Execute): Promise<void> {
@@ -219,47 +237,15 @@ export class Connection {
 
   /** Claims for triggers are repeated for each statement. Checked ones are entered before the first statement that needs it, and when they change. */
   private async sendClaims(claims: readonly string[], { needsEnter, isolation }: Plan, execute: Execute, begin = ""): Promise<void> {
-    const isAnyChecked = claims.some(isChecked);
-    if (isAnyChecked && !begin && (!needsEnter || this.transaction.hasEntered(claims))) return;
-    const mustEnter = isAnyChecked && needsEnter;
-    if (mustEnter && isolation) {
+    if (claims.some(isChecked) && !begin && (!needsEnter || this.transaction.hasEntered(claims))) return;
+    if (needsEnter && isolation) {
       await execute(`${begin}set transaction isolation level ${isolation}`);
       begin = "";
     }
-    const enters = mustEnter && (await this.findEnter(execute));
-    for (const scope of this.holds) scope.wasChecked ||= claims.includes(scope.claim) && (enters || !isChecked(scope.claim));
-    const send = (sql: string) => execute(begin + sql);
-    await (enters && claims.length === 1 ? this.enterOne(claims[0]!, send) : send(enters ? enter(claims) : setClaim(claims)));
-    if (enters) this.transaction.setEntered(claims);
-  }
 
-  /** Calls the lock's own function if the database is known to have it. */
-  private async enterOne(claim: string, execute: Execute): Promise<void> {
-    const name = lockFunction(claim);
-    if (!this.functions.has(name)) {
-      // After BEGIN in the same string, there are two results.
-      const { rowCount } = [await execute(enterAndFind(claim, name))].flat().at(-1) as { rowCount: number };
-      if (rowCount !== 2) return;
-      if (this.functions.size >= MAX_FUNCTIONS) this.functions.clear();
-      this.functions.add(name);
-      return;
-    }
-    try {
-      await execute(enterDirectly(claim, name));
-    } catch (error) {
-      if (isMissingFunction(error)) this.functions.delete(name);
-      throw error;
-    }
-  }
-
-  /** A hold may also use a database without a guard, because every pool is instrumented. */
-  private async findEnter(execute: Execute): Promise<boolean> {
-    this.hasEnter ||= ((await execute(FIND_ENTER)) as { rowCount: number }).rowCount > 0;
-    if (!this.hasEnter && !unguardedWarning.isLogged) {
-      unguardedWarning.isLogged = true;
-      console.warn("fencedlock: a hold has used a database without a guard, where its statements are not fenced");
-    }
-    return this.hasEnter;
+    const entered = needsEnter ? await this.guards.claimsToEnter(claims, this.holds, execute) : [];
+    await execute(begin + (entered.length > 0 ? setAndEnter(claims, entered) : setClaims(claims)));
+    if (needsEnter) this.transaction.setEntered(claims);
   }
 
   /** If that fails too, no later user of the client may find itself in this transaction. */

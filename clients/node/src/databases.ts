@@ -1,14 +1,15 @@
 // Chooses how the library reaches the database that was given to `fences()`.
 
 import type { DatabaseAccess } from "./access";
-import type { Client, MySqlConnection } from "./driver";
+import { claimsOf } from "./claims";
 import { FencingError } from "./errors";
 import { type Framework, frameworkOf } from "./frameworks";
-import { detachMethod, install } from "./install";
-import { Lender } from "./lender";
-import { mysqlAccess } from "./mysql";
+import { detachMethod, install } from "./instrument";
+import { type ConnectionKind, Lender } from "./lender";
+import { MYSQL_CONNECTION, mysqlAccess } from "./mysql";
 import type { Pool, PostgresJs } from "./pools";
-import { nodePostgresAccess, postgresJsAccess } from "./postgres";
+import { nodePostgresAccess, PG_CLIENT, POSTGRES_JS_CLIENT, postgresJsAccess } from "./postgres";
+import { instrumentPostgresJs } from "./postgres-js";
 import { simulatedLoss } from "./simulation";
 
 /** A pool of node-postgres or mysql2, an instance of postgres.js, Knex or Sequelize, a TypeORM DataSource, or a PrismaClient. */
@@ -26,6 +27,9 @@ const accesses = new WeakMap<Database, DatabaseAccess>();
 
 /** It never throws: a database that cannot be fenced fails the hold. */
 export function accessOf(database: Database): DatabaseAccess {
+  const known = accesses.get(database);
+  if (known) return known;
+
   const framework = frameworkOf(database);
   if (framework === undefined) {
     return unsupported(
@@ -34,20 +38,20 @@ export function accessOf(database: Database): DatabaseAccess {
         "and not a single client or a transaction. For Drizzle, pass db.$client",
     );
   }
-  if (!accesses.has(database)) accesses.set(database, create(framework));
-  return accesses.get(database)!;
+  const access = create(database, framework);
+  if (database) accesses.set(database, access);
+  return access;
 }
 
-function create(framework: Framework): DatabaseAccess {
-  const { driver, keepsContext } = framework;
-  const lender = <C>() => new Lender(framework.pool as () => Pool<C>);
-  if (keepsContext) {
-    install();
+function create(database: Database, framework: Framework): DatabaseAccess {
+  const { driver } = framework;
+  if (driver === "pg") {
+    if (!framework.isInstrumented) install();
     for (const [owner, name] of framework.poolMethods ?? []) detachMethod(owner, name);
+    return nodePostgresAccess(lenderFor(framework, PG_CLIENT));
   }
-  if (driver === "pg") return nodePostgresAccess(lender<Client>(), keepsContext);
-  if (driver === "postgres.js") return postgresJsAccess(lender<PostgresJs>());
-  if (driver === "mysql2") return mysqlAccess(lender<MySqlConnection>());
+  if (driver === "postgres.js") return postgresJsAccess(lenderFor(framework, POSTGRES_JS_CLIENT), !instrumentPostgresJs(database as PostgresJs));
+  if (driver === "mysql2") return mysqlAccess(lenderFor(framework, MYSQL_CONNECTION));
   if (/postgres|mysql|maria|Prisma/.test(driver)) {
     return unsupported(true, `the Node package can neither fence ${driver} nor check it for a guard: use node-postgres, postgres.js or mysql2`);
   }
@@ -58,13 +62,27 @@ function create(framework: Framework): DatabaseAccess {
   return unsupported(false, `${driver} cannot be fenced: use PostgreSQL, MySQL or MariaDB. For tests and development, set FENCEDLOCK_FENCING=off`);
 }
 
+/** Its spare connections are closed with the application's pool. */
+function lenderFor<C>({ pool, closer }: Framework, kind: ConnectionKind<C>): Lender<C> {
+  const lender = new Lender(pool as () => Pool<C>, kind);
+  const [owner, name] = closer as [Record<string, (...args: unknown[]) => unknown>, string];
+  const close = owner[name]!;
+  owner[name] = function (...args) {
+    lender.closeSpares();
+    return close.apply(this, args);
+  };
+  return lender;
+}
+
 function unsupported(canHaveGuard: boolean, message: string): DatabaseAccess {
   const fail = () => Promise.reject(new FencingError(message));
   return {
     needsCheck: false,
+    mayBeInTransaction: () => false,
     call: fail,
+    install: canHaveGuard ? fail : () => Promise.resolve(),
     isMissingRoutine: () => false,
     maySkipFence: canHaveGuard ? fail : () => Promise.resolve(true),
-    check: async (_run, claims, work) => (claims.length > 0 ? fail() : work?.()),
+    check: async (_run, active, work) => (claimsOf(active).length > 0 ? fail() : work?.()),
   };
 }

@@ -16,11 +16,15 @@ export interface QueryConfig {
 }
 
 export interface Client extends EventEmitter {
+  constructor: { Query?: new (config: QueryConfig) => Query };
   /** pg-native has none. */
   connection?: EventEmitter & { parsedStatements: Record<string, string | undefined> };
   /** True while the server has answered everything that was sent. */
   readyForQuery?: boolean;
   pipeline?: boolean;
+  binary?: boolean;
+  /** False after its socket has failed. */
+  _queryable?: boolean;
   query(...args: unknown[]): unknown;
   connect(...args: unknown[]): unknown;
   end(callback?: () => void): unknown;
@@ -30,6 +34,14 @@ export interface Pool {
   query(...args: unknown[]): unknown;
   connect(...args: unknown[]): unknown;
   newClient(...args: unknown[]): unknown;
+}
+
+/** pg.Query. */
+export interface Query extends QueryConfig {
+  requiresPreparation: () => boolean;
+  prepare: (connection: Record<"parse" | "bind" | "execute", (message: object) => void>) => void;
+  handleDataRow: (message: unknown) => void;
+  handleCommandComplete: (message: unknown, connection: unknown) => void;
 }
 
 /** A query that speaks the protocol itself: pg.Query, pg-cursor, pg-query-stream or pg-copy-streams. */
@@ -50,5 +62,7 @@ export interface Cursor extends Submittable {
 
 /** A connection of mysql2, with the callback API. */
 export interface MySqlConnection {
+  stream: { destroyed: boolean };
+  destroy(): void;
   query(options: object, callback: (error: Error | null, result: unknown) => void): unknown;
 }

@@ -25,17 +25,17 @@ export class StaleSnapshot extends LostOwnership {
   override name = "StaleSnapshot";
 }
 
-/** The application's lock was not acquired, so no work has begun. */
+/** The application's lock or its key is busy, so no work has begun. */
 export class NotAcquired extends FencingError {
   override name = "NotAcquired";
 }
 
-/** With `requireCheck`, a hold's work has finished without a checked statement. Whatever it wrote was not fenced, and is not undone. */
+/** With `requireCheck`, the guard was removed, or a hold's work has finished without a checked statement. Whatever it wrote was not fenced, and is not undone. */
 export class NothingChecked extends FencingError {
   override name = "NothingChecked";
 }
 
-/** A forwarded claim is missing, incomplete or of another lock, so no work has begun. Reject the request. */
+/** A claim from elsewhere is missing, incomplete or of another lock, so no work has begun. Reject the request. */
 export class InvalidClaim extends FencingError {
   override name = "InvalidClaim";
 }

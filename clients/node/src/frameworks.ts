@@ -2,12 +2,15 @@
 
 import { FencingError } from "./errors";
 import * as pools from "./pools";
+import { type DataLoader, instrumentPrisma } from "./prisma";
 
 export interface Framework {
   /** The driver of its connections, or its own name for a database that the package cannot fence. */
   readonly driver: "pg" | "postgres.js" | "mysql2" | (string & {});
-  /** True if its queries reach node-postgres in their caller's context. The others need `check`. */
-  readonly keepsContext: boolean;
+  /** True if it has instrumented its own copy of node-postgres. */
+  readonly isInstrumented?: boolean;
+  /** The method with which the application closes it. */
+  readonly closer?: readonly [owner: object, name: string];
   /** It is looked up for each use, because a framework may create or replace its pool later. */
   readonly pool: () => pools.Pool<unknown>;
   /** The methods, by object, through which its pool opens, prepares and validates connections for whichever request comes next. */
@@ -38,23 +41,34 @@ interface DataSource {
 }
 
 interface PrismaClient {
-  _engineConfig?: { adapter?: pools.PrismaAdapter };
+  _activeProvider?: unknown;
+  _engine: { name?: string };
+  _engineConfig: { adapter?: pools.PrismaAdapter };
+  _requestHandler: { dataloader: DataLoader };
 }
 
-/** Undefined for anything without a pool, such as a single client or a transaction. */
+/** Unit tests replace the database, and switch fencing off. */
+const MOCK: Framework = { driver: "a mock", pool: noPool };
+/** A client and its extensions share one adapter, which is watched only once. */
+const prismaPools = new WeakMap<object, pools.Pool<unknown>>();
+
+function noPool(): never {
+  throw new FencingError("this database has no pool that the package can use");
+}
+
+/** Undefined for a single client, a transaction, or another library's wrapper around a pool. */
 export function frameworkOf(database: object): Framework | undefined {
   const has = (property: string) => Boolean((database as Record<string, unknown> | undefined)?.[property]);
-  if (has("$transaction")) return prisma(database);
+  if (has("$transaction")) return prisma(database as PrismaClient);
   if (has("connectionManager")) return sequelize(database as Sequelize);
   if (has("createQueryRunner")) return typeorm(database as DataSource);
   if (has("transactionProvider")) return has("isTransaction") ? undefined : knex(database as Knex);
-  if (has("unsafe") && has("options") && has("end")) return { driver: "postgres.js", keepsContext: false, pool: () => pools.postgresJsPool(database as pools.PostgresJs) };
-  const pool = has("connect") || has("getConnection") ? driverPoolOf(database) : undefined;
-  return pool && { ...traitsOf(has("connect") ? "pg" : "mysql2"), pool: () => pool };
-}
 
-function traitsOf(driver: string): Pick<Framework, "driver" | "keepsContext"> {
-  return { driver, keepsContext: driver === "pg" };
+  const closer = [database, "end"] as const;
+  if (has("unsafe") && has("options") && has("end")) return { driver: "postgres.js", closer, pool: () => pools.postgresJsPool(database as pools.PostgresJs) };
+  const pool = has("connect") || has("getConnection") ? driverPoolOf(database) : undefined;
+  if (pool) return { driver: has("connect") ? "pg" : "mysql2", closer, pool: () => pool };
+  return ["query", "unsafe", "execute", "selectFrom", "_engineConfig"].some(has) ? undefined : MOCK;
 }
 
 /** A pg.Pool, or a pool of mysql2 with callbacks or promises. */
@@ -64,18 +78,27 @@ function driverPoolOf(pool: object | undefined): pools.Pool<unknown> | undefined
   return pools.isMySqlPool(pool) ? pools.mysqlPool(pool) : driverPoolOf((pool as { pool?: object }).pool);
 }
 
-function prisma({ _engineConfig: config }: PrismaClient): Framework {
-  const adapter = config?.adapter;
-  const ofClient = adapter?.adapterName === "@prisma/adapter-pg" ? "pg" : "Prisma without @prisma/adapter-pg";
-  // Unit tests replace the client, and switch fencing off.
-  const driver = typeof config === "object" ? ofClient : "a mock";
-  return { driver, keepsContext: false, pool: () => pools.prismaPool(adapter!) };
+function prisma(client: PrismaClient): Framework {
+  // A deep mock has every property, but none of them is a string.
+  if (typeof client._activeProvider !== "string") return MOCK;
+  if (client._activeProvider === "sqlite") return { driver: "SQLite", pool: noPool };
+
+  // The Rust engine of Prisma 6 calls an adapter from its own threads, without the caller's context.
+  const { adapter } = client._engineConfig;
+  if (adapter?.adapterName !== "@prisma/adapter-pg" || client._engine.name !== "ClientEngine") {
+    return { driver: 'Prisma without @prisma/adapter-pg, or Prisma 6 without engineType = "client",', pool: noPool };
+  }
+
+  instrumentPrisma(client._requestHandler.dataloader);
+  if (!prismaPools.has(adapter)) prismaPools.set(adapter, pools.prismaPool(adapter));
+  return { driver: "pg", isInstrumented: true, closer: [client._engine, "stop"], pool: () => prismaPools.get(adapter)! };
 }
 
 function knex(database: Knex): Framework {
   const { client } = database;
   return {
-    ...traitsOf(client.dialect === "postgresql" ? "pg" : client.driverName === "mysql2" ? "mysql2" : client.dialect),
+    driver: client.dialect === "postgresql" ? "pg" : client.driverName === "mysql2" ? "mysql2" : client.dialect,
+    closer: [client, "destroy"],
     pool: () => driverPoolOf(client.config.connectionPool) ?? pools.knexPool(client),
     poolMethods: [[client.pool, "_tryAcquireOrCreate"]],
     beforeStatement: (check) => database.on("query", ({ sql }) => check(sql)),
@@ -85,7 +108,8 @@ function knex(database: Knex): Framework {
 function sequelize(database: Sequelize): Framework {
   const dialect = database.getDialect();
   return {
-    ...traitsOf({ postgres: "pg", mysql: "mysql2" }[dialect] ?? dialect),
+    driver: { postgres: "pg", mysql: "mysql2" }[dialect] ?? dialect,
+    closer: [database, "close"],
     pool() {
       const { pool } = database.connectionManager;
       return pools.sequelizePool("write" in pool ? pool.write : pool);
@@ -108,7 +132,8 @@ function sequelize(database: Sequelize): Framework {
 function typeorm(database: DataSource): Framework {
   const { type } = database.options;
   return {
-    ...traitsOf(type === "postgres" ? "pg" : /^(mysql|mariadb)$/.test(type) ? "mysql2" : type),
+    driver: type === "postgres" ? "pg" : /^(mysql|mariadb)$/.test(type) ? "mysql2" : type,
+    closer: [database, "destroy"],
     pool() {
       const pool = driverPoolOf(database.driver.master ?? database.driver.pool);
       if (!pool) throw new FencingError("this DataSource has no pool: call initialize() before the first hold. On MySQL, use mysql2 without `replication`");

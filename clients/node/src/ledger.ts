@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { DatabaseAccess } from "./access";
 import { claimsOf, scopes } from "./claims";
 import { FencingError, LostOwnership, sqlstate, translate } from "./errors";
+import { literal } from "./guard";
 import type { Awaitable } from "./locks";
 import { simulatedLoss } from "./simulation";
 
@@ -15,12 +16,13 @@ const RETRIES = 30;
 const RETRY_MS = 500;
 const STATES: unknown[] = ["confirmed", "failed", "unknown"];
 
-/** The first argument of each function. Evaluating it gives the transaction its claims. */
-const ITEM = "(select $1::text from pg_catalog.set_config('fencedlock.claim', $2, true))";
-const begin = (name: string) => `select json_build_array(verdict, attempt, idempotency_key, answer)
-  from ${name}(${ITEM}, $3::text, make_interval(secs => $4::text::float8), $5::text::jsonb)`;
-const sent = (name: string) => `${name}(${ITEM}, $3::text::int)`;
-const ended = (name: string) => `${name}(${ITEM}, $3::text::int, $4::text, $5::text)`;
+/** The call of a step's function, from its name and the expressions of its arguments. */
+type Step = (name: string, args: string[]) => string;
+
+const begin: Step = (name, [item, key, seconds, request]) => `select json_build_array(verdict, attempt, idempotency_key, answer)
+  from ${name}(${item}, ${key}::text, make_interval(secs => ${seconds}::float8), ${request}::jsonb)`;
+const sent: Step = (name, [item, attempt]) => `${name}(${item}, ${attempt}::int)`;
+const ended: Step = (name, [item, attempt, state, answer]) => `${name}(${item}, ${attempt}::int, ${state}::text, ${answer}::text)`;
 
 /** A unit of work that should take effect once. */
 export interface WorkItem {
@@ -116,7 +118,7 @@ export class TableLedger implements Ledger {
     await this.step(ended, "ended", workItem, String(number), state, String(answer ?? "").replaceAll("\0", "\ufffd"));
   }
 
-  private async step(expression: (name: string) => string, routine: string, item: string, ...values: (string | null)[]): Promise<string> {
+  private async step(expression: Step, routine: string, item: string, ...values: (string | null)[]): Promise<string> {
     const selectAlone = this.access.selectAlone?.bind(this.access);
     if (!selectAlone) throw new FencingError("the ledger needs PostgreSQL, with node-postgres or postgres.js");
     const active = scopes();
@@ -124,10 +126,11 @@ export class TableLedger implements Ledger {
     if (loss) throw loss;
     for (const scope of active) scope.wasChecked = true;
 
-    const sql = expression(`${quote(this.schema)}.${quote(`${this.table}_${routine}`)}`);
-    const parameters = [item, claimsOf(active).join("\n"), ...values];
+    // Evaluating the first argument gives the transaction its claims.
+    const claimedItem = `(select ${literal(item)}::text from pg_catalog.set_config('fencedlock.claim', ${literal(claimsOf(active).join("\n"))}, true))`;
+    const sql = expression(`${quote(this.schema)}.${quote(`${this.table}_${routine}`)}`, [claimedItem, ...values.map(literal)]);
     try {
-      return await whenReadmitted(() => selectAlone(sql, parameters));
+      return await whenReadmitted(() => selectAlone(sql));
     } catch (error) {
       if (sqlstate(error) === NO_CLAIM) throw new LostOwnership((error as Error).message, { cause: error });
       if (!this.access.isMissingRoutine(error)) throw translate(error);

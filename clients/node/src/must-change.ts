@@ -1,18 +1,14 @@
 // Reports code that an enforcing guard rejects or terminates.
 
-import { processWide } from "./claims";
+import { warnOnce } from "./claims";
 import { FencingError, MUST_CHANGE } from "./errors";
-
-const logged = processWide("must-change", new Set<string>());
 
 /** Logs the problem once for each line of the application, or throws it if a test asks for that. */
 export function reportMustChange(problem: string): void {
   const error = new FencingError(MUST_CHANGE + problem);
   if (process.env.FENCEDLOCK_STRICT === "true") throw error;
 
-  const message = `fencedlock: ${error.message} (at ${callerOf(error)}). It can fail in production`;
-  if (!logged.has(message)) console.warn(message);
-  logged.add(message);
+  warnOnce(`${error.message} (at ${callerOf(error)}). It can fail in production`);
 }
 
 /** The innermost line outside this package and the installed ones. */

@@ -1,16 +1,20 @@
 // The library's own statements on MySQL and MariaDB: the guard's procedures, and the test for fencing off.
 
 import { promisify } from "node:util";
-import type { DatabaseAccess } from "./access";
+import type { DatabaseAccess, Value } from "./access";
+import { claimsOf, isChecked, lockOf, type Scope } from "./claims";
 import type { MySqlConnection } from "./driver";
-import { FencingError, isLostOwnership } from "./errors";
-import type { Lender } from "./lender";
+import { FencingError, isLostOwnership, LostOwnership } from "./errors";
+import { noGuardForClaim } from "./guard";
+import type { ConnectionKind, Lender } from "./lender";
 import { check, enter, literal, removeClaims } from "./mysql-check";
 
 // The schema or the procedure does not exist. A user without privileges on a missing procedure gets the last one.
 const MISSING_ROUTINE: unknown[] = [1049, 1305, 1370];
 const NO_ACCESS_TO_SCHEMA = 1044;
 const IN_TRANSACTION = 1568;
+/** The position of that value in PostgreSQL's begin_hold. */
+const MAY_BLOCK = 3;
 
 /** It needs SELECT on the guard's tables. */
 const hasNoClosedGuard = (lock: string) => `select count(*) = 0 from fencedlock.guards g left join fencedlock.openings o on o.guard = g.id
@@ -31,13 +35,23 @@ const seesNoEnforcingGuard = (lock: string) => `select not exists (
   or (select count(*) > 0 and count(*) = 2 * count(parameter_name) from information_schema.parameters
        where specific_schema = 'fencedlock' and left(specific_name, 6) = 'check_'))`;
 
+const seesTriggers = (lock: string) => `select count(*) > 0 from information_schema.triggers
+ where left(trigger_name, 11) = 'fencedlock_' and locate(cast(concat(${lock}, '=') as binary), cast(action_statement as binary)) > 0`;
+
+export const MYSQL_CONNECTION: ConnectionKind<MySqlConnection> = { isBroken: ({ stream }) => stream.destroyed, destroy: (connection) => connection.destroy() };
+
 export function mysqlAccess(lender: Lender<MySqlConnection>): DatabaseAccess {
+  const reviewed = new WeakSet<Scope>();
   return {
     needsCheck: true,
-    async call(routine, values) {
+    mayBeInTransaction: () => true,
+    async call(routine, name, values, limit) {
       if (routine === "floor") throw new FencingError("MySQL does not support ordered tokens: use hold() with `epochs: Database`");
+      // This take has no parameter may_block, so it may always wait for a former owner's transaction.
+      const isTake = routine === "begin_hold";
+      const args = [name, ...values.filter((_, index) => !isTake || index !== MAY_BLOCK)].map(argument);
       try {
-        return await lender.lend((connection) => select(connection, `call fencedlock.${routine}(${values.map(literal).join(", ")})`));
+        return await lender.lend((connection) => select(connection, `call fencedlock.${routine}(${args.join(", ")})`), limit && { ...limit, isForConnection: isTake });
       } catch (error) {
         if (numberOf(error) !== IN_TRANSACTION) throw error;
         throw new FencingError("a fence is taken in a transaction of its own, but the pool returned a connection with an open one: end each transaction before release()", {
@@ -45,6 +59,7 @@ export function mysqlAccess(lender: Lender<MySqlConnection>): DatabaseAccess {
         });
       }
     },
+    install: () => Promise.reject(new FencingError("on MySQL, the operator or `fencedlock guard install-for-tests` installs the guard: remove this call")),
     isMissingRoutine: (error) => MISSING_ROUTINE.includes(numberOf(error)),
     maySkipFence: (name) =>
       lender.lend(async (connection) => {
@@ -53,11 +68,37 @@ export function mysqlAccess(lender: Lender<MySqlConnection>): DatabaseAccess {
         // Most users may not read the guard's tables, or there are none.
         return (await isTrue(hasNoClosedGuard(literal(name))).catch(() => false)) || isTrue(seesNoEnforcingGuard(literal(name)));
       }),
-    async check(run, claims, work) {
+    async check(run, active, work) {
       if (!work) throw new FencingError("on MySQL, the claim would stay on the connection: pass the transaction's statements to check() as its second argument");
-      return claims.length > 0 ? check(run, claims, work) : work();
+      for (const scope of active.filter((each) => !each.lock && !reviewed.has(each))) {
+        await lender.lend((connection) => reviewClaimsFromElsewhere(connection, scope));
+        reviewed.add(scope);
+      }
+      return claimsOf(active).length > 0 ? check(run, claimsOf(active), work) : work();
     },
   };
+}
+
+/** `enter` skips a lock without a guard, and a claim that has lost its suffix. */
+async function reviewClaimsFromElsewhere(connection: MySqlConnection, { claim: claims, isForwarded }: Scope): Promise<void> {
+  for (const claim of claims.split("\n").filter((line) => isForwarded || !isChecked(line))) {
+    const name = lockOf(claim);
+    if (await refusesUnissuedClaim(connection, name)) {
+      if (!isChecked(claim)) throw new LostOwnership(`transaction refused: it is not from the owner of lock ${name}, because its claim is incomplete`);
+    } else if (isForwarded && !(await hasGuard(connection, name, claim))) {
+      throw new FencingError(`${noGuardForClaim(name)}. The database user needs EXECUTE on fencedlock.*`);
+    }
+  }
+}
+
+/** For a guard that only observes, or has only triggers. Without claims, `end_hold` ends nothing. */
+async function hasGuard(connection: MySqlConnection, name: string, claim: string): Promise<boolean> {
+  const answer = await select(connection, `call fencedlock.end_hold(${literal(name)}, '', false)`).catch(() => "removed");
+  return !answer.startsWith("removed") || (!isChecked(claim) && (await select(connection, seesTriggers(literal(name)))) === "1");
+}
+
+function argument(value: Value): string {
+  return typeof value === "string" ? literal(value) : String(value);
 }
 
 function numberOf(error: unknown): unknown {

@@ -5,22 +5,17 @@
 import { processWide, type Scope } from "./claims";
 import { reportMustChange } from "./must-change";
 
-const seen = processWide("open-transactions", {
+const seen = processWide("ended-holds", {
   /** The holds that have ended before their transactions. */
   scopes: new Set<Scope>(),
 });
 
-export function isLeftOpen({ connections = new Set() }: Pick<Scope, "connections">): boolean {
-  return [...connections].some((connection) => connection.hasOpenTransaction);
-}
-
 /** A transaction that has only read delays no take. */
 function mayLockKey(scope: Scope): boolean {
-  return [...(scope.connections ?? [])].some((connection) => connection.hasOpenTransaction && (connection.hasWrittenIn?.(scope) ?? true));
+  return [...(scope.connections ?? [])].some((connection) => connection.mayLockKeyOf(scope));
 }
 
 export function noteEnded(scope: Scope): void {
-  scope.ended = true;
   if (mayLockKey(scope)) seen.scopes.add(scope);
 }
 
@@ -32,7 +27,7 @@ export function reportLeftOpen(name: string, keys: readonly string[]): void {
     } else if (scope.lock?.name === name && keys.includes(scope.lock.key)) {
       reportMustChange(
         `an open transaction of this process has used an earlier hold of the same key of ${name}. If it is the caller's own, the take may ` +
-          "wait for it and then terminate it: commit before you hold the key again, or put one hold around the whole transaction",
+          "wait for it: commit before you hold the key again, or put one hold around the whole transaction",
       );
     }
   }

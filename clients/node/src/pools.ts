@@ -3,6 +3,7 @@
 import type { EventEmitter } from "node:events";
 import { promisify } from "node:util";
 import type { Client, MySqlConnection } from "./driver";
+import { install } from "./instrument";
 
 export interface Loan<C> {
   readonly client: C;
@@ -138,8 +139,9 @@ export function sequelizePool<C>(pool: SequelizePool<C>): Pool<C> {
 
 export interface PostgresJs {
   options: object;
-  unsafe(text: string, values: unknown[]): { values(): Promise<unknown[][]> };
-  end(): Promise<void>;
+  unsafe(text: string): { values(): Promise<unknown[]> };
+  reserve(): Promise<PostgresJs & { release(): void }>;
+  end(options?: { timeout: number }): Promise<void>;
 }
 
 /** postgres.js may send a query behind a slow one even if it has a free connection, so the library never borrows from it. */
@@ -160,21 +162,32 @@ export function postgresJsPool(sql: PostgresJs): Pool<PostgresJs> {
 export interface PrismaAdapter {
   adapterName: string;
   externalPool?: PgPool | null;
-  connect(): Promise<{ underlyingDriver(): PgPool; dispose(): Promise<void> }>;
+  connect(): Promise<{ underlyingDriver(): PgPool }>;
 }
 
+/** The client does not expose the pool that it creates, so this watches the adapter. If it has connected before, all calls use spare connections. */
 export function prismaPool(adapter: PrismaAdapter): Pool<Client> {
-  if (adapter.externalPool) return pgPool(adapter.externalPool);
-  return {
-    // The client does not expose the pool that it has created.
-    borrowIfFree: () => undefined,
-    async open() {
-      const connected = await adapter.connect();
-      try {
-        return await pgPool(connected.underlyingDriver()).open();
-      } finally {
-        await connected.dispose();
-      }
-    },
+  if (adapter.externalPool) return pgPool(instrumented(adapter.externalPool));
+
+  let current: PgPool | undefined;
+  const connect = adapter.connect.bind(adapter);
+  adapter.connect = async () => {
+    const connected = await connect();
+    current = instrumented(connected.underlyingDriver());
+    return connected;
   };
+
+  // This pool never connects. It has the adapter's settings, and its copy of pg.
+  const model = connect().then((connected) => instrumented(connected.underlyingDriver()));
+  model.catch(ignore);
+  return {
+    borrowIfFree: () => (current && !current.ending ? pgPool(current).borrowIfFree() : undefined),
+    open: async () => pgPool(await model).open(),
+  };
+}
+
+/** The application may have no pg of its own, or another copy than the adapter. */
+function instrumented(pool: PgPool): PgPool {
+  install({ Client: pool.Client, Pool: pool.constructor });
+  return pool;
 }

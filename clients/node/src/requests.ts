@@ -2,8 +2,9 @@
 
 import { bind } from "./claims";
 import type { Request } from "./connection";
-import type { Callback, Cursor, QueryConfig, Submittable } from "./driver";
+import type { Callback, Client, Cursor, QueryConfig, Submittable } from "./driver";
 import { translate } from "./errors";
+import { canPipeline, pipelined } from "./pipeline";
 
 /** Gives a query to node-postgres. */
 type Send = (query: QueryConfig) => unknown;
@@ -34,12 +35,16 @@ export function copyOf(query: string | QueryConfig, values: unknown): QueryConfi
 }
 
 /** A query with a result. */
-export function plainRequest(query: QueryConfig, callback: Callback, send: Send): Request {
+export function plainRequest(client: Client, query: QueryConfig, callback: Callback, send: Send): Request {
   // With `rows`, the result has the same rows, but after an error node-postgres would never send the rollback.
   const config = { ...query, rows: undefined };
   let result: unknown;
+  const sendAfter = async (first: string) => {
+    result = await new Promise((resolve, reject) => send(pipelined(client, first, config, (error, answer) => (error ? reject(error) : resolve(answer)))));
+  };
   return {
     config,
+    sendAfter: canPipeline(client, config) ? sendAfter : undefined,
     send: async () => void (result = await send(config)),
     succeed: () => callback(null, result),
     fail: (error) => callback(error as Error),

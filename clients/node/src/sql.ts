@@ -1,6 +1,5 @@
 // What a string of SQL does to the transaction that carries the claim. Everything here is pure.
 
-import { createHash } from "node:crypto";
 import { FencingError } from "./errors";
 import { isReadingCode } from "./reads";
 
@@ -14,6 +13,8 @@ export interface Plan {
   readonly commits: boolean;
   /** With a checked claim, `enter` must precede it. */
   readonly needsEnter: boolean;
+  /** It is one statement that cannot end its transaction, as a procedure could. So it needs no BEGIN to share one with its claim. */
+  readonly isPlain?: boolean;
   /** The isolation level that its first statements set. It must be set before `enter`, which takes the snapshot. */
   readonly isolation?: string | undefined;
 }
@@ -29,43 +30,13 @@ const COMMIT = /^(commit|end|prepare)\b/i;
 const WITHOUT_ENTER = /^(begin|start|set(?!\s+constraints)|show|lock|savepoint|release|rollback|abort)\b/i;
 const ISOLATION = /^(?:(?:begin|start|set)\b[^;]*;)*?(?:begin|start|set\s+transaction)\b[^;]*\bisolation\s+level\s+(serializable|(?:repeatable|read)\s+\w+)/i;
 // These write no rows, and may be unable to run in a transaction.
-const MAINTENANCE = /^(vacuum|reindex|discard|alter\s+system|(create|drop)\s+((unique\s+)?index|database|tablespace))\b/i;
+const MAINTENANCE = /^(vacuum|reindex|discard|alter\s+system|(create|drop)\s+((unique\s+)?index|database|tablespace))\b|^alter\s+table\b.*\bdetach\s+partition\b.*\bconcurrently$/is;
+const PLAIN = /^[\s(]*(select|insert|update|delete|merge|with|values|table)\b/i;
 // The END of such a function's body looks like a statement.
 const ATOMIC_BODY = /^create\s+(or\s+replace\s+)?(function|procedure)\b.*\bbegin\s+atomic\b(?!\s+end$)/is;
 const WRITE = /(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s/i;
 
 const QUOTE_START = /--|\/\*|['"]|(?<![\w$\x80-\uffff])(?:[eE]'|\$(?:[A-Za-z_\x80-\uffff][\w\x80-\uffff]*)?\$)/g;
-
-/** A literal with one claim per line. It has no character that a driver or framework takes for a placeholder. */
-export function claimsLiteral(claims: readonly string[]): string {
-  return `E'${claims.join("\n").replace(/[^\w./=@-]/gu, (character) => `\\U${character.codePointAt(0)!.toString(16).padStart(8, "0")}`)}'`;
-}
-
-/** Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters. */
-export function setClaim(claims: readonly string[]): string {
-  return `set local fencedlock.claim = ${claimsLiteral(claims)}`;
-}
-
-/** Sets the claims, and locks the key of each checked one until the transaction ends. It fails unless those are current. */
-export function enter(claims: readonly string[]): string {
-  return `select fencedlock.enter(${claimsLiteral(claims)})`;
-}
-
-/** The function that `enter` calls for a checked claim. */
-export function lockFunction(claim: string): string {
-  return `fencedlock."lock:${createHash("sha256").update(claim.slice(0, claim.indexOf("="))).digest("hex").slice(0, 16)}:enter"`;
-}
-
-/** Like `enter`, with a second row if the lock's function exists. */
-export function enterAndFind(claim: string, name: string): string {
-  return `${enter([claim])} union all select null where to_regprocedure('${name}(text,boolean)') is not null`;
-}
-
-/** Like `enter`, without its search for the lock's function. */
-export function enterDirectly(claim: string, name: string): string {
-  const literal = claimsLiteral([claim]);
-  return `select set_config('fencedlock.claim', ${literal}, true), ${name}(${literal}::text, false)`;
-}
 
 function* matchesFrom(pattern: RegExp, sql: string, start: number): Generator<[text: string, end: number]> {
   pattern.lastIndex = start;
@@ -154,9 +125,12 @@ export function isBegin(sql: string): boolean {
   return statements.length === 1 && BEGIN.test(statements[0]!);
 }
 
-/** True if `sql` begins with a commit or rollback. */
-export function isEnding(sql: string): boolean {
-  return END.test(statementsOf(sql)[0] ?? "");
+export function isTransactionControl(sql: string): boolean {
+  return statementsOf(sql).every(isControl);
+}
+
+function isControl(statement: string): boolean {
+  return [BEGIN, END, TRANSACTION_SETTING].some((pattern) => pattern.test(statement));
 }
 
 /** Throws if `sql` would drop the claim before its last statement. */
@@ -168,13 +142,13 @@ export function plan(sql: string): Plan {
       "the statements after COMMIT or ROLLBACK in one SQL string would lose the claim: send each as a query of its own, or use your framework's transaction API",
     );
   }
-  const isControl = (statement: string) => [BEGIN, END, TRANSACTION_SETTING].some((pattern) => pattern.test(statement));
   const isMaintenance = statements.length === 1 && MAINTENANCE.test(statements[0]!);
   return {
     writes: !isMaintenance && !statements.every(isControl),
     ends: ending >= 0,
     commits: COMMIT.test(statements[ending] ?? ""),
     needsEnter: !statements.every((statement) => WITHOUT_ENTER.test(statement)),
+    isPlain: statements.length === 1 && PLAIN.test(statements[0]!),
     isolation: ISOLATION.exec(statements.join(";"))?.[1],
   };
 }

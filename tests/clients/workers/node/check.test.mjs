@@ -58,12 +58,6 @@ test("an owner writes with its claim, a former owner is refused, and the next us
   assert.deepEqual(await rows(), [["owner", claim], ["web", ""], ["web", ""]]);
 });
 
-test("the defect twin: without check, a former owner's write lands, and the hold reports that", async () => {
-  await assert.rejects(hold(() => takeOver().then(() => insert("stale")), { requireCheck: true }), NothingChecked);
-  assert.deepEqual(await rows(), [["stale", ""]]);
-  assert.equal(await hold((held) => checkedWrite(held, "owner").then(() => 7), { requireCheck: true }), 7);
-});
-
 test(`none of ${STALE_WRITES} stale writes lands under traffic, and no bystander fails or gets another's claim`, async () => {
   stack = await open(5);
   const own = (number) => () => hold((held) => sharedTurn().then(() => checkedWrite(held, held.claim)), {}, `${key}-${number}`);
@@ -72,10 +66,11 @@ test(`none of ${STALE_WRITES} stale writes lands under traffic, and no bystander
   async function writeStale(held) {
     for (let count = 0; count < STALE_WRITES / 8; count++) await assert.rejects(sharedTurn().then(() => checkedWrite(held, "stale")), isLostOwnership);
   }
-  await hold(async (held) => {
+  const work = async (held) => {
     await takeOver();
     await underTraffic([own(1), own(2), request, read].map((bystander) => () => detach(bystander)), () => Promise.all(Array(8).fill(held).map(writeStale)));
-  });
+  };
+  await assert.rejects(hold(work), /was lost before it ended/);
   const written = await rows();
   assert.deepEqual(written.filter(([note, claim]) => note !== claim), []);
   assert.deepEqual(new Set(written.map(([note]) => note === "")), new Set([true, false]), "owners and requests have written");
@@ -134,6 +129,17 @@ test("a claim from elsewhere arrives unchanged", async () => {
   assert.deepEqual(await rows(), [["lease", claim]]);
 });
 
+test("a forwarded claim needs the guard of its own lock, and a truncated claim is refused", async () => {
+  const write = (given) => checkedWrite(given, "forwarded");
+  const form = { triggers: !isChecked };
+  const claim = await hold(({ claim }) => claim, { requireCheck: false });
+
+  await fences(stack.database).forwarded(REPORT, claim, write, form);
+  await assert.rejects(fences(stack.database).forwarded("test/unguarded", claim.replace(REPORT, "test/unguarded"), write, form), /has no guard for test\/unguarded/);
+  await assert.rejects(fences(stack.database).withClaim(claim.slice(0, -1), write), LostOwnership);
+  assert.deepEqual(await rows(), [["forwarded", claim]]);
+});
+
 test("a missing guard is reported, and so is an enforcing one with fencing off", async () => {
   await assert.rejects(fences(stack.database).hold("test/misspelled", key, assert.fail, assert.fail), /issues no epochs|has no guard/);
   await assert.rejects(hold(assert.fail, { fencing: "off" }), /has an enforcing guard/);
@@ -149,7 +155,7 @@ test("with fencing off, check sends nothing, and the test helper fails it", asyn
 
 test("a transaction whose refusal is ignored commits nothing", async () => {
   const work = ({ check }) => async (transaction) => {
-    await insert("before", transaction);
+    await detach(async () => await insert("before", transaction));
     await assert.rejects(check(runIn(transaction), isChecked ? assert.fail : () => insert("stale", transaction)), LostOwnership);
     await assert.rejects(async () => await insert("after", transaction), /transaction is aborted|read only transaction/i);
   };
@@ -162,7 +168,7 @@ test("a transaction whose refusal is ignored commits nothing", async () => {
 if (isChecked) {
   const waitingTakes = isMySql
     ? "show global status where variable_name = 'Innodb_row_lock_current_waits' and value > 0"
-    : "select 1 from pg_stat_activity where wait_event_type = 'Lock' and query like '%take_checked%'";
+    : "select 1 from pg_stat_activity where wait_event_type = 'Lock' and query like '%begin_hold%'";
 
   test("a take waits for a checked transaction that has not written yet", async () => {
     let take;
@@ -200,6 +206,15 @@ if (isChecked && isMySql) {
 }
 
 if (isMySql) {
+  test("the defect twin: without check, a write lands unfenced, and the hold reports that by default", async () => {
+    await assert.rejects(hold(() => insert("unfenced")), NothingChecked);
+    await assert.rejects(hold(() => takeOver().then(() => insert("stale"))), /was lost before it ended/);
+    await hold(() => insert("allowed"), { requireCheck: false });
+    assert.deepEqual(await rows(), [["unfenced", ""], ["stale", ""], ["allowed", ""]]);
+  });
+
+  test("no call installs the guard", () => assert.rejects(fences(stack.database).install(REPORT), /install-for-tests/));
+
   test("a check without the work is rejected, and so is an ordered token", async () => {
     await assert.rejects(hold(({ check }) => check(assert.fail)), { name: "FencingError", message: /second argument/ });
     await assert.rejects(fences(stack.database).holdOrdered(REPORT, assert.fail, assert.fail), FencingError);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { afterEach, beforeEach, test } from "node:test";
-import { detach, fences, isLostOwnership, LostOwnership, NothingChecked, withClaim } from "fencedlock";
+import { detach, fences, isLostOwnership, LostOwnership, NothingChecked } from "fencedlock";
 import createKnex from "knex";
 import pg from "pg";
 import Cursor from "pg-cursor";
@@ -25,24 +25,39 @@ beforeEach(async () => {
 afterEach(() => Promise.all(closers.map((close) => close())));
 
 const hold = (work, options, ofKey = key) => fences(pool, options).hold(REPORT, ofKey, free, work);
+/** For work that survives a takeover. The hold then reports the loss at its end. */
+const lostHold = (...args) => assert.rejects(hold(...args), { name: "LostOwnership", message: /was lost before it ended/ });
 const outside = (text, values) => detach(async () => (await pool.query({ text, values, rowMode: "array" })).rows);
 const notes = async () => (await outside("select note from items where run = $1 order by id", [key])).flat();
 const takeOver = () => outside("select fencedlock.take_checked($1, fencedlock.ticket($1), $2)", [REPORT, key]);
 const insertion = (note) => `insert into items (run, note) values ('${key}', '${note}')`;
 
-test("a transaction enters once, and again only after a rollback to a savepoint", async (context) => {
-  const sent = context.mock.method(client.connection, "query");
+test("a transaction enters once, and again only after a rollback to a savepoint", async () => {
+  await hold(() => client.query("select"));
+  const sent = [];
+  for (const method of ["query", "parse"]) {
+    const send = client.connection[method].bind(client.connection);
+    client.connection[method] = (message) => (sent.push(message.text ?? message), send(message));
+  }
+
   const statements = ["begin", "lock items in row share mode", "savepoint s", "select 1", "select 2", "rollback to s", "select 3", "commit"];
   await hold(async () => {
     for (const sql of statements) await client.query(sql);
   });
-  const texts = sent.mock.calls.map(({ arguments: [text] }) => (/fencedlock\.enter\(|:enter"\(/.test(text) ? "enter" : text)).filter((text) => !text.includes("pg_proc"));
-  assert.deepEqual(texts, statements.flatMap((sql) => (/select [13]/.test(sql) ? ["enter", sql] : [sql])));
+  assert.deepEqual(sent.map((text) => (text.includes(':enter"(') ? "enter" : text)), statements.flatMap((sql) => (/select [13]/.test(sql) ? ["enter", sql] : [sql])));
+});
+
+test("a prepared statement whose first execution is refused works for the next owner", async () => {
+  const prepared = { name: "insertion", text: insertion("prepared") };
+  await assert.rejects(hold(() => takeOver().then(() => client.query(prepared))), LostOwnership);
+  await hold(() => client.query(prepared).then(() => client.query(prepared)));
+  await assert.rejects(hold(() => takeOver().then(() => client.query(prepared))), LostOwnership);
+  assert.deepEqual(await notes(), ["prepared", "prepared"]);
 });
 
 test("a transaction that began in a hold enters with its claim, whichever context continues it", async () => {
   for (const around of [detach, (send) => detach(() => hold(send, {}, `${key}-2`))]) {
-    await hold(async () => {
+    await lostHold(async () => {
       await client.query("begin");
       await takeOver();
       await assert.rejects(around(() => client.query(insertion("stale"))), LostOwnership);
@@ -72,7 +87,7 @@ test("a connection that a former owner's query opens is prepared without its cla
   closers.push(() => sequelize.close());
   fences(sequelize);
   for (const write of [async (note) => await database.raw(insertion(note)), (note) => sequelize.query(insertion(note))]) {
-    await hold(() => takeOver().then(() => Promise.all([assert.rejects(write("stale"), isLostOwnership), detach(() => write("web"))])));
+    await lostHold(() => takeOver().then(() => Promise.all([assert.rejects(write("stale"), isLostOwnership), detach(() => write("web"))])));
   }
   assert.deepEqual(await notes(), ["web", "web"]);
 });
@@ -106,13 +121,4 @@ test("a database without a guard works inside a hold, is reported, and does not 
   closers.push(() => other.end());
   await assert.rejects(hold(() => other.query("select").then(() => other.query("select")), { requireCheck: true }), NothingChecked);
   assert.deepEqual(warn.mock.calls.map(({ arguments: [text] }) => text.includes("a database without a guard")), [true]);
-});
-
-test("no checked claim is used if an earlier version of the package has instrumented node-postgres", async () => {
-  const [[claim]] = await takeOver();
-  const instrumentation = globalThis[Symbol.for("fencedlock.instrumentation")];
-  instrumentation.callsEnter = false;
-  closers.push(() => (instrumentation.callsEnter = true));
-  await assert.rejects(hold(assert.fail), /upgrade every copy/);
-  await assert.rejects(withClaim(claim, assert.fail), /upgrade every copy/);
 });

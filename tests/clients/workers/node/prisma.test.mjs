@@ -1,13 +1,15 @@
-// Prisma on an instrumented node-postgres: its queries never get the claims of their context. check.test.mjs has the supported way.
+// What only Prisma needs, beyond unchanged.test.mjs. test_node.py provides a database with a guard, and one without in UNGUARDED_URL.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { afterEach, beforeEach, test } from "node:test";
-import { detach, fences, withClaim } from "fencedlock";
+import { detach, fences, LostOwnership, withClaim } from "fencedlock";
 import pg from "pg";
 import { prismaClient } from "./stacks.mjs";
 import { sharedTurn } from "./traffic.mjs";
 
 const connectionString = process.env.DATABASE_URL;
+const REPORT = "test/report";
 const REFUSED = { name: "FencingError", message: /pass the PrismaClient to fences\(\)/ };
 const free = () => () => {};
 
@@ -23,15 +25,16 @@ beforeEach(() => {
 });
 afterEach(() => prisma.$disconnect().then(() => Promise.all([pool.end(), other.end()])));
 
-const hold = (database, work, acquire = free) => fences(database).hold("test/report", key, acquire, work);
+const hold = (database, work, acquire = free) => fences(database).hold(REPORT, key, acquire, work);
 const rows = async () => (await other.query({ text: "select note, claim from items where run = $1 order by note", values: [key], rowMode: "array" })).rows;
 const create = (note, on = prisma) => on.item.create({ data: { run: key, note } });
 const batch = (note) => sharedTurn().then(() => prisma.$transaction([create(note)]));
+const takeOver = () => detach(() => fences(other).revoke(REPORT, key));
 
 const writes = { single: async (note) => await create(note), batch, interactive: (note) => prisma.$transaction((transaction) => create(note, transaction)) };
 
 for (const [name, write] of Object.entries(writes)) {
-  test(`a hold on another pool fails at Prisma's ${name} write, and the next one before it acquires the lock`, async () => {
+  test(`a hold fails at the ${name} write of a client that fences() has not got, and the next one before it acquires the lock`, async () => {
     await assert.rejects(hold(other, () => write("unfenced").catch(() => {})), REFUSED);
     await assert.rejects(hold(other, assert.fail, assert.fail), REFUSED);
     await assert.rejects(withClaim("test/lease=7@worker", () => write("unfenced")), REFUSED);
@@ -39,25 +42,66 @@ for (const [name, write] of Object.entries(writes)) {
     assert.deepEqual(await rows(), [["web", ""]]);
   });
 
-  test(`a hold on a pool that has run Prisma's ${name} write fails before it acquires the lock`, async () => {
+  test(`a hold on a pool that has run such a client's ${name} write fails before it acquires the lock`, async () => {
     await write("web");
     await assert.rejects(hold(pool, assert.fail, assert.fail), REFUSED);
   });
+
+  test(`a hold on the pool of a client that fences() has got fences its ${name} write`, async () => {
+    fences(prisma);
+    await write("web");
+    const claim = await hold(pool, (held) => write("held").then(() => held.claim));
+    assert.deepEqual(await rows(), [["held", claim], ["web", ""]]);
+  });
 }
 
-test("a hold fails even if Prisma's first batch runs in another request's context", async () => {
+test("the defect twin: such a client runs a batch in another request's context", async () => {
   await prisma.$connect();
   await assert.rejects(hold(pool, () => Promise.all([detach(() => batch("web")), batch("unfenced")])), REFUSED);
-  assert.deepEqual(await rows(), [["unfenced", ""], ["web", ""]], "this is how Prisma loses the context");
+  assert.deepEqual(await rows(), [["unfenced", ""], ["web", ""]]);
 });
 
-test("a request in the batch of a former owner gets no claim", async () => {
-  await hold(prisma, async ({ check }) => {
-    await assert.rejects(detach(() => hold(other, () => Promise.reject(new RangeError()))), RangeError);
-    await Promise.all([sharedTurn().then(() => prisma.item.findUnique({ where: { id: 1 } })), detach(() => batch("web"))]);
-    await assert.rejects(prisma.$transaction((transaction) => check((sql) => transaction.$executeRawUnsafe(sql), () => create("stale", transaction))), { name: "LostOwnership" });
-  });
+test("a former owner's findUnique is not merged with another request's, and those of one hold still are", async (context) => {
+  const { id } = await create("row");
+  const find = () => sharedTurn().then(() => prisma.item.findUnique({ where: { id } }));
+  const statuses = async (reads) => (await Promise.allSettled(reads)).map(({ status }) => status);
+  const work = async () => {
+    const query = context.mock.method(pool, "query");
+    await Promise.all([find(), find()]);
+    assert.equal(query.mock.callCount(), 1);
+
+    await takeOver();
+    assert.deepEqual(await statuses([find(), detach(find)]), ["rejected", "fulfilled"]);
+    assert.deepEqual(await statuses([detach(find), find()]), ["fulfilled", "rejected"]);
+  };
+  await assert.rejects(hold(prisma, work), /was lost before it ended/);
+});
+
+test("no write and no job gains the time limit of a transaction", async () => {
+  prisma = prismaClient(pool, { maxWait: 120_000, timeout: 1 });
+  const slowly = (on) => on.$executeRaw`select pg_sleep(0.1)`;
+  await assert.rejects(prisma.$transaction(slowly), { code: "P2028" });
+
+  const claim = await hold(prisma, (held) => slowly(prisma).then(() => create("slow")).then(() => held.claim));
+  assert.deepEqual(await rows(), [["slow", claim]]);
+});
+
+test("a transaction that has only read is refused at its commit, and its connection stays usable", async () => {
+  await assert.rejects(hold(prisma, () => prisma.$transaction((transaction) => transaction.item.count().then(takeOver))), { message: /does not own its key/ });
+  await create("web");
   assert.deepEqual(await rows(), [["web", ""]]);
+});
+
+test("a client that has connected before fences() is fenced, and one on its own pool opens no other connection once it is warm", async (context) => {
+  const [early, late] = [prismaClient({ connectionString }), prismaClient({ connectionString, max: 1 })];
+  context.after(() => Promise.all([early.$disconnect(), late.$disconnect()]));
+  await early.item.count();
+  await assert.rejects(hold(early, () => takeOver().then(() => create("stale", early))), { message: /does not own its key/ });
+
+  await hold(late, () => create("first", late));
+  const connect = context.mock.method(pg.Client.prototype, "connect");
+  await hold(late, () => create("second", late));
+  assert.equal(connect.mock.callCount(), 0);
 });
 
 test("a hold on another pool works beside Prisma, and with a query of the same shape", async () => {
@@ -70,10 +114,33 @@ test("a hold on another pool works beside Prisma, and with a query of the same s
   assert.deepEqual(await rows(), [["held", claim], ["web", ""]]);
 });
 
-test("an extended client is accepted, and one without the adapter for node-postgres is not", async () => {
-  const extended = prisma.$extends({});
-  const write = ({ check, claim }) => extended.$transaction((transaction) => check((sql) => transaction.$executeRawUnsafe(sql), () => create(claim, transaction)));
-  const { note } = await hold(extended, write);
-  assert.deepEqual(await rows(), [[note, note]]);
-  await assert.rejects(hold({ _engineConfig: {}, $connect() {}, $transaction() {} }, assert.fail, assert.fail), /Prisma without @prisma\/adapter-pg/);
+test("an extended client also fences its parent, and a client whose queries lose their context is rejected", async () => {
+  const claim = await hold(prisma.$extends({}), (held) => create("parent").then(() => held.claim));
+  assert.deepEqual(await rows(), [["parent", claim]]);
+
+  const client = (adapter, name) => ({ _activeProvider: "postgresql", _engineConfig: { adapter }, _engine: { name }, $transaction() {} });
+  for (const unsupported of [client(undefined, "ClientEngine"), client({ adapterName: "@prisma/adapter-pg" }, "LibraryEngine")]) {
+    await assert.rejects(hold(unsupported, assert.fail, assert.fail), /Prisma without @prisma\/adapter-pg/);
+  }
+});
+
+test("the README's migration installs the guard, and the call at start-up keeps it", async (context) => {
+  const migrated = prismaClient({ connectionString: process.env.UNGUARDED_URL });
+  context.after(() => migrated.$disconnect());
+  await assert.rejects(hold(migrated, assert.fail), /has no guard for test\/report.*fences.install\(\)/);
+
+  // Prisma Migrate sends the file as one simple query. Its own engine is a download that the tests do without.
+  const migration = execFileSync(process.execPath, ["-p", `require("fencedlock").guardSql("${REPORT}")`], { encoding: "utf8" });
+  const owner = new pg.Client(process.env.UNGUARDED_URL);
+  await owner.connect();
+  await owner.query(migration).finally(() => owner.end());
+
+  const work = async () => {
+    await detach(() => fences(migrated).install(REPORT));
+    await create("owner", migrated);
+    await fences(migrated).revoke(REPORT, key);
+    await create("stale", migrated);
+  };
+  await assert.rejects(hold(migrated, work), LostOwnership);
+  assert.deepEqual(await migrated.item.findMany({ select: { note: true } }), [{ note: "owner" }]);
 });

@@ -1,4 +1,4 @@
-// The drivers and frameworks whose transactions are fenced by `check`, each used as the manual shows.
+// The drivers and frameworks that the worker lacks, each used as the manual shows.
 //
 // `transaction(work)` calls `work` with the transaction. `run(on, sql)` and `insert(on, run, note)` work on a transaction, and on `database`.
 import { createRequire } from "node:module";
@@ -65,9 +65,9 @@ async function typeormOnMySql(url, poolSize) {
 }
 
 /** `connection` is a pg.Pool or its options. */
-export function prismaClient(connection) {
+export function prismaClient(connection, transactionOptions = { maxWait: 120_000, timeout: 120_000 }) {
   const [{ PrismaPg }, { PrismaClient }] = [require("@prisma/adapter-pg"), require("./prisma/generated")];
-  return new PrismaClient({ adapter: new PrismaPg(connection), transactionOptions: { maxWait: 120_000, timeout: 120_000 } });
+  return new PrismaClient({ adapter: new PrismaPg(connection), transactionOptions });
 }
 
 function prisma(connection) {
@@ -83,15 +83,10 @@ function prisma(connection) {
   };
 }
 
-function prismaOnInstrumentedPool(connectionString, max) {
-  require("fencedlock").install();
-  return prisma(new (require("pg").Pool)({ connectionString, max }));
-}
-
 export const STACKS = {
   "postgres.js": postgresJs,
   prisma: (connectionString, max) => prisma({ connectionString, max }),
-  "prisma-instrumented-pool": prismaOnInstrumentedPool,
+  "prisma-own-pool": (connectionString, max) => prisma(new (require("pg").Pool)({ connectionString, max })),
   mysql2,
   "mysql2-knex": knexOnMySql,
   "mysql2-sequelize": sequelizeOnMySql,

@@ -36,6 +36,8 @@ beforeEach(() => {
 afterEach(() => Promise.all(closers.map((close) => close())));
 
 const hold = (work, database = pool) => fences(database).hold(REPORT, key, free, work);
+/** For work that survives a takeover. The hold then reports the loss at its end. */
+const lostHold = (...args) => assert.rejects(hold(...args), { name: "LostOwnership", message: /was lost before it ended/ });
 const outside = (text, values) => detach(async () => (await admin.query({ text, values, rowMode: "array" })).rows);
 const rows = () => outside("select note, claim from items where run = $1 order by id", [key]);
 const takeOver = (name = REPORT) => outside("select fencedlock.take_key($1, fencedlock.ticket($1), $2)", [name, key]);
@@ -184,7 +186,7 @@ const readers = {
 for (const [name, read] of Object.entries(readers)) {
   test(`a ${name} has committed when it ends, and reports a refusal, also during the commit`, async () => {
     const client = await connect();
-    await hold(async ({ claim }) => {
+    await lostHold(async ({ claim }) => {
       await read(client, threeRows());
       assert.equal(client.getTransactionStatus(), "I");
       await takeOver();
@@ -357,12 +359,13 @@ test("after a query timeout, the client is not left in the library's transaction
 
 test("a takeover that terminates a stalled transaction does not end the process", async () => {
   const client = await connect();
-  await fences(pool).hold("test/impatient", key, free, async () => {
+  const work = async () => {
     await client.query("begin");
     await client.query(INSERT, [key, "stalled"]);
     await Promise.all([new Promise((resolve) => client.on("end", resolve)), takeOver("test/impatient")]);
     await assert.rejects(client.query("commit"), /not queryable/);
-  });
+  };
+  await assert.rejects(fences(pool).hold("test/impatient", key, free, work), LostOwnership);
   const other = await connect();
   await hold(() => other.query("select"));
   assert.equal(other.listenerCount("error"), 0, "outside such a transaction, errors are the application's to handle");
@@ -459,7 +462,7 @@ test("a lock with a callback passes an ordered token", async () => {
 });
 
 test("with requireCheck, a hold fails unless a statement has carried its claim", async () => {
-  const strict = (work) => fences(pool, { requireCheck: true }).hold(REPORT, key, free, work);
+  const strict = (work) => fences(pool, { requireCheck: true }).hold(REPORT, key, free, work, { reentrant: true });
   await assert.rejects(strict(({ extend }) => extend().then(() => outside("select"))), NothingChecked);
   await assert.rejects(strict(() => Promise.reject(new RangeError())), RangeError);
   await strict(() => strict(() => {}).then(() => pool.query("select")));
@@ -478,19 +481,51 @@ test("check also works on a client of node-postgres", async () => {
   assert.deepEqual(await rows(), [["late", claim]]);
 });
 
-test("a burst of holds on a full pool opens at most five connections, with the pool's hooks, and closes them", async () => {
-  const [spares, ends] = [[], []];
-  let peak = 0;
-  const occupied = await pool.connect();
-  pool.on("connect", (client) => {
-    spares.push(client);
-    ends.push(once(client, "end"));
-    peak = Math.max(peak, spares.filter((spare) => !spare._ending).length);
-  });
-  await Promise.all(Array.from({ length: 40 }, (_, number) => fences(pool).hold(REPORT, `${key}-${number}`, free, () => occupied.query("select"))));
-  await Promise.all(ends);
+test("bursts of holds on a full pool share at most five connections, which have the pool's hooks and are closed with it", async () => {
+  const full = new pg.Pool({ connectionString, max: 1 });
+  const occupied = await full.connect();
+  const ends = [];
+  full.on("connect", (client) => ends.push(once(client, "end")));
+  const burst = () => Promise.all(Array.from({ length: 40 }, (_, number) => fences(full).hold(REPORT, `${key}-${number}`, free, () => occupied.query("select"))));
+
+  await burst();
+  await burst();
   occupied.release();
-  assert.ok(peak >= 1 && peak <= 5, `${peak} connections`);
+  await full.end();
+
+  assert.equal(ends.length, 5);
+  await Promise.all(ends);
+});
+
+test("a spare connection that the server has closed is replaced", async () => {
+  const occupied = await pool.connect();
+  const connecting = once(pool, "connect");
+  await hold(() => occupied.query("select"));
+  const [spare] = await connecting;
+
+  await Promise.all([new Promise((resolve) => spare.on("end", resolve)), outside("select pg_terminate_backend($1)", [spare.processID])]);
+  await hold(() => occupied.query("select")).finally(() => occupied.release());
+});
+
+test("a statement that shares a round trip with its claim has the result and the errors that it has alone", async () => {
+  const client = await connect();
+  const queries = [
+    () => client.query("select 1 as one union all select 2"),
+    () => client.query({ text: "select $1::int", values: [7], rowMode: "array" }),
+    () => client.query("update items set note = '' where id < 0;"),
+    () => client.query("select 1; select 2").then((results) => results[1]),
+    () => client.query({ name: "broken", text: "select missing" }),
+    () => client.query("select $1", [{ toPostgres: () => assert.fail("cannot be sent") }]),
+  ];
+  async function outcomes() {
+    const found = [];
+    for (const query of queries) found.push(await query().then(({ command, rowCount, rows }) => ({ command, rowCount, rows }), ({ message }) => message));
+    return found;
+  }
+
+  const alone = await outcomes();
+  assert.deepEqual(await hold(outcomes), alone);
+  assert.equal((await client.query(CLAIM)).rows[0].claim, "");
 });
 
 test("outside a hold, node-postgres gets each query as it is, and its errors are its own", async () => {
@@ -508,10 +543,15 @@ test("outside a hold, node-postgres gets each query as it is, and its errors are
   }
 });
 
-test("a mock of Prisma works only with fencing off", async () => {
-  const hold = (fencing) => fences({ $transaction() {} }, { fencing }).hold(REPORT, key, () => () => {}, ({ check }) => check(assert.fail, () => 7));
-  assert.equal(await hold("off"), 7);
-  await assert.rejects(hold("on"), /a mock cannot be fenced/);
+test("a mock works only with fencing off", async () => {
+  const deep = new Proxy(() => {}, { get: () => deep });
+  for (const mock of [{ $transaction() {} }, { user: { findMany() {} } }, { $transaction() {}, _engineConfig: {} }, deep, undefined]) {
+    const hold = (fencing) => fences(mock, { fencing }).hold(REPORT, key, () => () => {}, ({ check }) => check(assert.fail, () => 7));
+    assert.equal(await hold("off"), 7);
+    await fences(mock, { fencing: "off" }).install(REPORT);
+    await assert.rejects(hold("on"), /a mock cannot be fenced/);
+  }
+  await assert.rejects(fences(await connect(), { fencing: "off" }).hold(REPORT, key, assert.fail, assert.fail), /needs a pg.Pool/);
 });
 
 test("a set-up that cannot be fenced fails the hold before the lock is acquired", async () => {
@@ -535,7 +575,7 @@ test("bad arguments are rejected", async () => {
   for (const badKey of [undefined, {}, 1.5, 2 ** 53]) await assert.rejects(fences(pool).hold(REPORT, badKey, free, assert.fail), TypeError);
   await assert.rejects(fences(pool).hold(REPORT, key, () => "OK", assert.fail), /release\(\) or unlock\(\)/);
   await assert.rejects(fences(pool).hold(REPORT, key, free(), assert.fail), /must be a function that acquires it/);
-  await assert.rejects(withClaim("7", assert.fail), /not a claim/);
+  await assert.rejects(withClaim("7", assert.fail), { name: "InvalidClaim", message: /not a claim/ });
   await assert.rejects(fences(pool, { fencing: false }).hold(REPORT, key, free, assert.fail), FencingError);
 });
 

@@ -1,5 +1,5 @@
 // tsc checks this file against the packed declarations, as an ES module and as CommonJS. It never runs.
-import { type Fences, fences, forwarded, type Hold, install, isLostOwnership, LostOwnership, propagate } from "fencedlock";
+import { type Fences, fences, forwarded, guardSql, type Hold, install, isLostOwnership, LostOwnership, propagate } from "fencedlock";
 import { loseOwnership } from "fencedlock/testing";
 import type { Knex } from "knex";
 import type { Pool as MySqlPool } from "mysql2/promise";
@@ -12,6 +12,8 @@ export async function use(pool: pg.Pool, knex: Knex, sequelize: Sequelize, acqui
   const claim: string = await fences(pool).hold("prod/report", 7, acquire, (hold: Hold) => hold.claim);
   const rows: { id: number }[] = await fences(knex, { fencing: "off" }).hold("prod/report", "", acquire, () => knex<{ id: number }>("items").select("id"));
   await loseOwnership("prod/report", 7n, () => fences(sequelize).holdOrdered("prod/report", () => ({ token: 1n, unlock() {} }), (hold) => hold.extend()));
+  await fences(pool, { takePool: pool }).hold("prod/report", 7, acquire, () => {}, { waits: true, reentrant: true });
+  await Promise.all([fences(pool).install("prod/report", "worker"), fences(pool).revoke("prod/report", 7), pool.query(guardSql("prod/report"))]);
   const length: number = propagate((text: string) => text.length)(claim);
 
   // @ts-expect-error: a single client is not a pool.

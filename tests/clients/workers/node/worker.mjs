@@ -42,17 +42,19 @@ class Session {
   }
 
   async serve() {
-    const [command, access, port, database, size] = await this.read();
-    if (command === "open") lastOpened = await open(access, `postgresql://shop:shop@127.0.0.1:${port}/${database}`, Number(size));
-    this.access = lastOpened;
-    this.fences = fencedlock.fences(this.access.database);
+    const [command, access, port, database, size, , takePort] = await this.read();
+    const openAt = (at) => open(access, `postgresql://shop:shop@127.0.0.1:${at}/${database}`, Number(size));
+    this.access = command === "open" ? await openAt(port) : lastOpened;
+    lastOpened = this.access;
+    const direct = takePort && (await openAt(takePort));
+    this.fences = fencedlock.fences(this.access.database, { takePool: direct?.database });
     try {
       await this.block({});
     } catch (error) {
       if (!(error instanceof Disconnected)) throw error;
     } finally {
       await this.endLoss?.().catch(() => {});
-      if (command === "open") await this.access.close();
+      if (command === "open") await Promise.all([this.access.close(), direct?.close()]);
     }
   }
 
@@ -86,7 +88,22 @@ class Session {
     });
   }
 
+  async ask(question) {
+    this.socket.write(`${question}\n`);
+    const [answer] = await this.read();
+    return answer;
+  }
+
+  async acquireRemote() {
+    const release = async () => {
+      if ((await this.ask("release")) === "expired") throw new Error("the lock has expired");
+    };
+    return (await this.ask("acquire")) === "yes" && release;
+  }
+
   hold(kind, name, key, work) {
+    const declared = { waits: kind === "remote-waiting", reentrant: kind === "remote-reentrant" };
+    if (kind.startsWith("remote")) return this.fences.hold(name, key, () => this.acquireRemote(), work, declared);
     if (kind === "ordered") return this.fences.holdOrdered(name, () => this.acquireRow(key), work);
     if (kind === "several") return this.fences.hold(name, key.split(","), () => redlock.acquire([...new Set(key.split(","))], 600_000), work);
     return this.fences.hold(name, key, () => (kind === "row" ? this.acquireRow(key) : this.acquireRedis(key)), work);
@@ -119,6 +136,7 @@ class Session {
     const { transaction } = state;
     switch (command) {
       case "hold":
+      case "hold-procedures":
         return void (await this.hold(...words, (hold) => this.block({ transaction, hold }, hold.claim)));
       case "claim":
         return void (await fencedlock.withClaim(fromHex(words[0]), () => this.block(state)));
@@ -157,6 +175,10 @@ class Session {
         return this.spawned();
       case "extend":
         return state.hold.extend();
+      case "install":
+        return this.fences.install(...words);
+      case "revoke":
+        return this.fences.revoke(...words);
       case "lose":
         return this.lose(...words);
       case "lose-end":

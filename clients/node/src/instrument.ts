@@ -1,10 +1,10 @@
 // Instruments node-postgres. Frameworks create their own clients and pools, so the prototypes are the only place that covers all of them.
 
-import { bind, claimsOf, detach, processWide, scopes } from "./claims";
+import { assertClaims, bind, claimsOf, detach, PROCESS_CLAIM, processWide, scopes } from "./claims";
 import { Connection, type Request } from "./connection";
 import type { Callback, Client, Pool, QueryConfig, Submittable } from "./driver";
 import { FencingError } from "./errors";
-import { noteIfPrisma, prismaRefusal } from "./prisma";
+import { noteIfUnfencedPrisma, prismaRefusal } from "./prisma";
 import { configOf, copyOf, cursorOf, isSubmittable, plainRequest, SubmittedRequest } from "./requests";
 import { simulatedLoss } from "./simulation";
 
@@ -14,11 +14,10 @@ export interface Driver {
   Pool: { prototype: object };
 }
 
-const INSTALLED = Symbol.for("fencedlock.installed");
+const INSTALLED = Symbol.for("fencedlock.instrumented");
 const NATIVE_CLIENT = "this connection is from pg-native or another driver, and cannot carry the claim: use the JavaScript client of node-postgres";
-const connections = processWide("connections", new WeakMap<Client, Connection>());
+const connections = processWide("clients", new WeakMap<Client, Connection>());
 const detached = new WeakSet<object>();
-const instrumentation = processWide("instrumentation", { callsEnter: false });
 
 /**
  * Makes every client of node-postgres send the current claims. `fences()` and `withClaim()` call it, and repeating it does nothing.
@@ -26,14 +25,10 @@ const instrumentation = processWide("instrumentation", { callsEnter: false });
  */
 // eslint-disable-next-line @typescript-eslint/no-require-imports -- a test on another database needs no pg until this runs
 export function install(pg: Driver = require("pg") as Driver): void {
+  if (PROCESS_CLAIM) assertClaims(PROCESS_CLAIM, "FENCEDLOCK_CLAIM");
   once(pg.Client.prototype as Client, instrumentClient);
   // pg.Pool only binds pg-pool to a class of client.
   once(Object.getPrototypeOf(pg.Pool.prototype) as Pool, instrumentPool);
-}
-
-/** False if an earlier version of this package has instrumented node-postgres first. It would send a checked claim without checking it. */
-export function callsEnter(): boolean {
-  return instrumentation.callsEnter;
 }
 
 /** Throws unless `client` sends claims and can run a transaction of its own. */
@@ -84,7 +79,7 @@ function instrumentPool(prototype: Pool): void {
     return connect.apply(this, withBoundCallbacks(args));
   };
   prototype.query = function (...args) {
-    noteIfPrisma(args[0], this);
+    noteIfUnfencedPrisma(args[0], this);
     return query.apply(this, withBoundCallbacks(args));
   };
   // The pool's hooks for a new client belong to no request.
@@ -95,7 +90,6 @@ function instrumentPool(prototype: Pool): void {
 
 function instrumentClient(prototype: Client): void {
   const { connect, query, end } = prototype;
-  instrumentation.callsEnter = true;
 
   function connectionOf(client: Client): Connection {
     if (!connections.has(client)) connections.set(client, new Connection(client, query));
@@ -125,13 +119,12 @@ function instrumentClient(prototype: Client): void {
 
     const connection = connectionOf(this);
     const text = () => connection.textOf(configOf(first));
-    const isPrisma = noteIfPrisma(first, this);
-    const active = isPrisma ? [] : scopes();
+    const isUnfenced = noteIfUnfencedPrisma(first, this);
+    const active = isUnfenced ? [] : scopes();
     const claims = claimsOf(active);
     if (this.connection) connection.use(active, text);
-    const error = claims.length > 0 && !this.connection ? new FencingError(NATIVE_CLIENT) : (simulatedLoss(text) ?? (isPrisma ? prismaRefusal(text() ?? "", scopes()) : undefined));
-    // Prisma's transaction keeps the claim of the process from its BEGIN, and repeating that would replace those of `check`.
-    const isDirect = !error && (isPrisma && connection.hasOpenTransaction ? !connection.busy : claims.length === 0 && !connection.mustEnqueue);
+    const error = claims.length > 0 && !this.connection ? new FencingError(NATIVE_CLIENT) : (simulatedLoss(text) ?? (isUnfenced ? prismaRefusal(scopes()) : undefined));
+    const isDirect = !error && claims.length === 0 && !connection.mustEnqueue;
     const send = (config: QueryConfig) => query.call(this, config);
     const start = (request: Request) => (error ? process.nextTick(() => request.fail(error)) : connection.enqueue(active, request));
 
@@ -147,10 +140,10 @@ function instrumentClient(prototype: Client): void {
     const values = typeof second === "function" ? undefined : second;
     if (given) {
       const callback = bind(given as Callback);
-      return isDirect ? query.call(this, first, values, callback) : start(plainRequest(copyOf(first, values), callback, send));
+      return isDirect ? query.call(this, first, values, callback) : start(plainRequest(this, copyOf(first, values), callback, send));
     }
     return new Promise((resolve, reject) => {
-      start(plainRequest(copyOf(first, values), (failure, result) => (failure ? reject(failure) : resolve(result)), send));
+      start(plainRequest(this, copyOf(first, values), (failure, result) => (failure ? reject(failure) : resolve(result)), send));
     }).catch(throwWithCallersStack);
   };
 }

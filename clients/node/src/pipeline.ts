@@ -1,0 +1,34 @@
+// Sends the claim and the statement that it guards in one round trip of node-postgres.
+//
+// Both precede one Sync message, so they share a transaction, and the server skips the statement if the guard refuses the claim.
+
+import type { Callback, Client, Query, QueryConfig } from "./driver";
+
+/** False where the extended protocol would change the statement's result, or node-postgres would take the claim's Parse for the statement's. */
+export function canPipeline(client: Client, { name, values }: QueryConfig): boolean {
+  const isPrepared = !name || client.connection?.parsedStatements[name] !== undefined;
+  return isPrepared && !client.binary && (values === undefined || values === null || Array.isArray(values)) && client.constructor.Query !== undefined;
+}
+
+/** A query that runs `first`, ignores its result, and then behaves like `config`. */
+export function pipelined(client: Client, first: string, config: QueryConfig, callback: Callback): Query {
+  const query = new client.constructor.Query!({ ...config, callback });
+  const original = Object.getPrototypeOf(query) as Query;
+  let isFirstComplete = false;
+
+  query.requiresPreparation = () => true;
+  query.prepare = (connection) => {
+    connection.parse({ text: first });
+    connection.bind({});
+    connection.execute({});
+    original.prepare.call(query, connection);
+  };
+  query.handleDataRow = (message) => {
+    if (isFirstComplete) original.handleDataRow.call(query, message);
+  };
+  query.handleCommandComplete = (message, connection) => {
+    if (isFirstComplete) original.handleCommandComplete.call(query, message, connection);
+    isFirstComplete = true;
+  };
+  return query;
+}
