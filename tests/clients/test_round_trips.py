@@ -9,12 +9,10 @@ from session import EVERY_SERVER, MYSQL_LANGUAGES, WORKER_OF, Run, newer
 
 # A ticket, the take, one `enter` and the end. A statement in autocommit mode travels with its `enter`.
 ON_POSTGRES = AddedCost(4, 4, 4, each_autocommit_write=0, each_autocommit_read=0, new_connections=0)
-WITHOUT_PIPELINE = replace(ON_POSTGRES, each_autocommit_write=1, each_autocommit_read=1)
 # The claim is also cleared afterwards, and a statement in autocommit mode gets a transaction.
 ON_MYSQL = AddedCost(6, 6, 6, each_autocommit_write=4, each_autocommit_read=4, new_connections=0)
 # The integrations with other limits than their server's.
 LIMITS = {
-    **dict.fromkeys(["node-pg", "node-knex", "node-sequelize", "node-typeorm"], WITHOUT_PIPELINE),
     # asyncpg sends Sync after each prepared statement, so `enter` and COMMIT each need a round trip.
     **dict.fromkeys(["asyncpg", "sqlalchemy-asyncpg"], replace(ON_POSTGRES, each_autocommit_write=2, each_autocommit_read=2)),
     # database/sql cannot join a COMMIT to a query.
