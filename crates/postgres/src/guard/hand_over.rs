@@ -88,7 +88,6 @@ pub(super) fn statements(template: &GuardTemplate) -> [String; 2] {
             text_array(&replaced_functions(template)),
         ),
         ("@retry_for@", interval(RETRY_FOR)),
-        ("@writer_grants@", escape_literal(&template.writer_grants())),
     ];
     [
         include_str!("../sql/hand_over/begin.sql"),

@@ -433,7 +433,7 @@ impl GuardTemplate {
     }
 
     /// Returns the SQL that grants the writer roles the privileges to take the fence.
-    pub(super) fn writer_grants(&self) -> String {
+    fn writer_grants(&self) -> String {
         let privileges = match self.epochs {
             Epochs::Operator => return String::new(),
             Epochs::Tokens => vec![

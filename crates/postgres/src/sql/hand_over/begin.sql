@@ -81,4 +81,9 @@ begin
     perform pg_sleep(0.5);  -- with the locks released
   end loop;
   perform set_config('lock_timeout', before, true);
+
+  -- Nothing can call these before the script has replaced their text.
+  for one in select to_regprocedure(replaced) as function from unnest(@replaced_functions@) replaced where to_regprocedure(replaced) is not null loop
+    execute format('alter routine %s owner to %s', one.function, operator);
+  end loop;
 end $do$;

@@ -1,4 +1,4 @@
--- Complete a hand-over, now that every function has the text of this script.
+-- After a hand-over, the operator also gets the objects that this script has added, so that it can upgrade all of them.
 do $do$
 declare one text;
 begin
@@ -17,7 +17,4 @@ begin
   loop
     execute format('%s owner to %I', one, @operator@);
   end loop;
-
-  -- The privileges of the former owner, which may be a writer, have passed to the new one.
-  execute @writer_grants@;
 end $do$;

@@ -27,15 +27,18 @@ async fn bill(is_fenced: bool) -> Result<(), FenceError> {
     let mut db = connect(&env::var("DATABASE_URL").unwrap()).await;
     let mut lock = FolderLock(env::var("LOCK").unwrap().into());
     let fence = if is_fenced {
-        Fence::hold(&mut db, NAME, "7", &mut lock).await?
+        Some(Fence::hold(&mut db, NAME, "7", &mut lock).await?)
     } else if lock.acquire().await.unwrap() {
-        Fence::from_claim("")
+        None
     } else {
         return Ok(());
     };
 
     if text(&db, "select count(*) from invoices").await == "0" {
-        let transaction = fence.transaction(&mut db).await?;
+        let transaction = match &fence {
+            Some(fence) => fence.transaction(&mut db).await?,
+            None => db.transaction().await?,
+        };
         transaction
             .batch_execute("insert into invoices values (7)")
             .await?;

@@ -135,9 +135,4 @@ async fn a_forwarded_claim_cannot_switch_the_check_off() {
         Fence::forwarded(NAME, truncated),
         Err(FenceError::InvalidClaim(_))
     ));
-
-    // The twin: the call that names no lock lets the former owner write.
-    write(&Fence::from_claim(truncated), &mut service)
-        .await
-        .unwrap();
 }

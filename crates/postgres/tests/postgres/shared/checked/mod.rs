@@ -3,13 +3,16 @@
 mod cases;
 mod direct;
 mod drill;
+mod hand_over;
+mod holds;
 mod ledger;
 mod lifecycle;
+mod migration;
 mod proof;
 mod race;
 mod servers;
 
-pub use cases::run_all;
+use fencedlock_test_servers::postgres::Server;
 use tokio_postgres::Client;
 
 use super::world::{Defects, WRITE, World, run};
@@ -28,6 +31,13 @@ const SWEEP_IGNORES_LOCK: (&str, &str) = (
     "true",
 );
 const ANY_CALLER_TAKES: (&str, &str) = ("is distinct from 'on'", "= 'never'");
+
+/// Runs every scripted case on one server, and a hand-over.
+pub async fn run_all(server: &Server) {
+    cases::run_all(server).await;
+    holds::run_all(server).await;
+    hand_over::no_running_hold_notices(server).await;
+}
 
 /// A boundary without tables, whose guard is installed.
 async fn installed(defects: Defects) -> World {
