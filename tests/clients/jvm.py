@@ -25,7 +25,7 @@ def join(*entries: object) -> str:
 
 def plain_sources() -> list[Path]:
     """The worker and the cases that need neither Spring Boot nor a later Java than 8."""
-    return [source for source in (WORKERS / "java").glob("*.java") if source.stem not in ("SpringWorker", "JtaCases")]
+    return [source for source in (WORKERS / "java").glob("*.java") if source.stem not in ("SpringWorker", "JtaCases", "StarterCases")]
 
 
 def spring_worker(version: int, libraries: Libraries) -> tuple[object, ...]:

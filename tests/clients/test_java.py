@@ -6,8 +6,8 @@ from collections.abc import Callable
 from contextlib import closing
 
 import pytest
-from libraries import WORKERS, Libraries
-from session import EVERY_GUARD, WORKER_OF, MySqlRun, Run, Session
+from libraries import ALL, RELEASE, WORKERS, Libraries
+from session import EVERY_GUARD, WORKER_OF, MySqlRun, Run, Session, newer
 
 # It needs a process that has not logged the warning yet.
 WARNING = "LockCases.inANewProcessTheWarningWaitsForTheFlush"
@@ -15,7 +15,8 @@ WARNING = "LockCases.inANewProcessTheWarningWaitsForTheFlush"
 
 def cases(*classes: str) -> list[str]:
     """The cases of the worker under test, which may be that of a release."""
-    sources = {name: (WORKERS / f"java/{name}.java").read_text() for name in classes}
+    files = [WORKERS / f"java/{name}.java" for name in classes]
+    sources = {file.stem: file.read_text() for file in files if file.exists() or not RELEASE}
     found = [f"{name}.{method}" for name, source in sources.items() for method in re.findall(r"^    public void (\w+)\(\)", source, re.MULTILINE)]
     return [case for case in found if case != WARNING]
 
@@ -67,6 +68,21 @@ def test_without_triggers(run_case: Callable[..., None], case: str) -> None:
 @pytest.mark.parametrize("access", ["jdbc"])
 def test_locks(run_case: Callable[..., None], case: str) -> None:
     run_case(case)
+
+
+@newer("lack these calls")
+@pytest.mark.parametrize(("access", "guard"), [("jdbc", "checked")])
+@pytest.mark.parametrize("case", cases("EndingCases", "PipelineCases"))
+def test_endings_and_pipelines(run_case: Callable[..., None], case: str) -> None:
+    run_case(case)
+
+
+@newer("lack these calls")
+@pytest.mark.parametrize(("access", "guard"), [("jdbc", "checked")])
+@pytest.mark.parametrize("case", cases("StarterCases"))
+@pytest.mark.parametrize("worker_name", ["spring4", *(["spring3"] if ALL else [])])
+def test_the_starter_and_flyway(run_case: Callable[..., None], worker_port: Callable[[str], int], worker_name: str, case: str) -> None:
+    run_case(case, worker_port(worker_name))
 
 
 @pytest.mark.parametrize("access", ["jdbc"])

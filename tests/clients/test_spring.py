@@ -8,7 +8,7 @@ import psycopg
 import pytest
 import test_checked
 import test_locks
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from servers import Postgres
 from session import LANGUAGES, REPORT, Run, Session
 
@@ -91,7 +91,7 @@ def test_a_transaction_around_a_lost_hold_keeps_its_claim(start: Callable[..., S
     worker.ok("spring-begin")
     worker.ok("hold", lock, REPORT, run.key)
     run.take()
-    worker.ok("end")
+    worker.end_lost_hold()
     assert not run.is_locked()
     worker.lost("exec-on", "wrapped" if profile == "wrapped" else "dataSource", run.insert("flushed late"))
     worker.ok("spring-rollback")
@@ -110,7 +110,8 @@ def test_a_failed_unlock_fails_the_transaction_around_the_hold(start: Callable[.
     worker.ok("spring-rollback")
     worker.ok("hold", "redis", REPORT, run.key)
     run.expire()
-    worker.ok("end")
+    # The last release only logs the lock's error outside a transaction.
+    worker.expect("ok" if RELEASE else "error", "end")
 
 
 @pytest.mark.parametrize("profile", ["wrapped", "routed", "keep-alive"])
@@ -186,7 +187,9 @@ def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session
             worker.ok(*commands.get(step, (step,)))
         if is_lost:
             run.take()
-        worker.ok("end")
+            worker.end_lost_hold()
+        else:
+            worker.ok("end")
 
         with test_checked.successor(run) as has_waited:
             outcomes = {step: worker.attempt(*commands.get(step, (step,)))[0] for step in after.split()}

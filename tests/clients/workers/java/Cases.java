@@ -4,6 +4,7 @@ import dev.fencedlock.Fence;
 import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.Fences;
 import dev.fencedlock.LostOwnershipException;
+import dev.fencedlock.UncheckedLostOwnershipException;
 import java.lang.reflect.InvocationTargetException;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -82,8 +83,17 @@ abstract class Cases {
         return new DriverManagerDataSource(url);
     }
 
+    /** A case may leave the hold open, also after it has lost it. */
     Fence hold(String heldKey) throws Exception {
-        return closeLater(fences.hold(LOCK, heldKey, FREE));
+        Fence fence = fences.hold(LOCK, heldKey, FREE);
+        closeLater(() -> {
+            try {
+                fence.close();
+            } catch (UncheckedLostOwnershipException lost) {
+                // The case has checked the loss where it matters.
+            }
+        });
+        return fence;
     }
 
     /** Takes the fence as a successor would. */
@@ -145,6 +155,18 @@ abstract class Cases {
         } catch (ExecutionException failed) {
             throw failed.getCause() instanceof Exception ? (Exception) failed.getCause() : failed;
         }
+    }
+
+    static Runnable unchecked(Step step) {
+        return () -> {
+            try {
+                step.run();
+            } catch (RuntimeException error) {
+                throw error;
+            } catch (Exception error) {
+                throw new IllegalStateException(error);
+            }
+        };
     }
 
     static void assertEquals(Object expected, Object actual) {

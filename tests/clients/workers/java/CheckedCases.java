@@ -100,10 +100,14 @@ public final class CheckedCases extends Cases {
     public void aDatabaseWithoutTheRoutineWorksAndIsNotChecked() throws Exception {
         fences = fences.requireCheck();
         String other = isPostgres() ? url.replaceFirst("/\\w+\\?", "/postgres?") : url.replace("shop", "stranger");
+        DataSource unguarded = new FencedDataSource(new DriverManagerDataSource(other));
         Fence fence = hold(key);
-        takeOver(key);
-        assertEquals("1", execute(new FencedDataSource(new DriverManagerDataSource(other)), "select 1"));
+        assertEquals("1", execute(unguarded, "select 1"));
         assertThrows(NothingCheckedException.class, fence::close);
+
+        hold(key);
+        takeOver(key);
+        assertEquals("1", execute(unguarded, "select 1"));
     }
 
     public void onMySqlWhatWouldEscapeTheCheckIsRejected() throws Exception {
@@ -153,7 +157,7 @@ public final class CheckedCases extends Cases {
                 assertEquals("1", execute(below, "select @@autocommit and @fencedlock_claim is null"));
                 assertEquals(true, below.getAutoCommit());
             }
-            fence.close();
+            assertLost(fence::close);
         }
         assertEquals("2", execute(pool, "select count(*) from items where run = '" + key + "'"));
     }

@@ -102,7 +102,7 @@ public final class JtaCases extends Cases {
             var fence = hold(key);
             takeOver(key);
             assertLost(() -> execute(dataSource, insert("stale")));
-            fence.close();
+            assertLost(fence::close);
             if (isPostgres()) {
                 // The server has aborted the transaction.
                 assertContains("aborted", assertThrows(SQLException.class, () -> execute(dataSource, insert("after"))));
@@ -173,7 +173,7 @@ public final class JtaCases extends Cases {
         var status = transactions.getTransaction(null);
         var lost = hold(key);
         takeOver(key);
-        lost.close();
+        assertLost(lost::close);
         var inner = new TransactionTemplate(transactions);
         inner.setPropagationBehavior(TransactionTemplate.PROPAGATION_REQUIRES_NEW);
         var independent = transactions.getTransaction(inner);

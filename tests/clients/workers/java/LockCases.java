@@ -5,6 +5,7 @@ import dev.fencedlock.Fences;
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.NotAcquiredException;
 import dev.fencedlock.NothingCheckedException;
+import dev.fencedlock.UncheckedLostOwnershipException;
 import java.io.IOException;
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -34,6 +35,7 @@ public final class LockCases extends Cases {
             execute(dataSource, insert("held"));
             takeOver(key);
             assertLost(() -> execute(dataSource, insert("stale")));
+            assertThrows(UncheckedLostOwnershipException.class, fence::close);
         }
         assertEquals(false, lock.isLocked());
         assertRows("held " + claim);
@@ -102,7 +104,7 @@ public final class LockCases extends Cases {
             fences.hold(LOCK, key, lock, () -> execute(dataSource, insert("re-entered")));
             return Fence.current().get().claim();
         });
-        assertEquals(Arrays.asList("locked", "locked", "task"), events);
+        assertEquals(Arrays.asList("locked", "locked", "task", "locked"), events);
         assertRows("re-entered " + outer + "\n" + claim);
     }
 

@@ -41,6 +41,7 @@ import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.provider.jdbctemplate.JdbcTemplateLockProvider;
 import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import org.redisson.api.RedissonClient;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.env.YamlPropertySourceLoader;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
@@ -259,7 +260,7 @@ public final class SpringWorker extends Worker {
     }
 
     @Override
-    void open(String jdbcUrl, int poolSize, List<String> options) throws IOException {
+    void open(String jdbcUrl, int poolSize, DataSource takes, List<String> options) throws IOException {
         context = new AnnotationConfigApplicationContext();
         var sources = context.getEnvironment().getPropertySources();
         var yaml = new ByteArrayResource(String.join("\n", options).getBytes(StandardCharsets.UTF_8));
@@ -273,6 +274,10 @@ public final class SpringWorker extends Worker {
         defaults.putAll(Map.of("test.url", jdbcUrl, "spring.datasource.hikari.minimum-idle", 0));
         if (options.stream().noneMatch(option -> option.startsWith("fencedlock.lock"))) {
             defaults.put("fencedlock.lock", LOCK);
+        }
+        if (takes != null) {
+            context.registerBean("takes", DataSource.class, () -> takes, bean -> ((AbstractBeanDefinition) bean).setDefaultCandidate(false));
+            defaults.put("fencedlock.take-data-source", "takes");
         }
         sources.addLast(new MapPropertySource("defaults", defaults));
         context.register(Locks.class, DataSources.class, Everything.class);

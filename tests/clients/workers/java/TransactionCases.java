@@ -19,7 +19,7 @@ public final class TransactionCases extends Cases {
         Connection owned = begin(dataSource);
         takeOver(key);
         assertLost(() -> onAnotherThread(() -> execute(plain, insert("plain thread"))));
-        fence.close();
+        assertLost(fence::close);
         assertLost(() -> onAnotherThread(() -> {
             hold(key + "2");
             execute(owned, insert("thread of another owner"));
@@ -86,6 +86,20 @@ public final class TransactionCases extends Cases {
         execute(around, insert("after a hold between two transactions"));
         around.commit();
         assertRows("held " + fence.claim(), "around a hold that worked elsewhere", "after a hold between two transactions");
+    }
+
+    public void aTransactionAroundALostHoldKeepsItsClaim() throws Exception {
+        Connection around = begin(dataSource);
+        Fence fence = hold(key);
+        execute(dataSource, insert("held"));
+        takeOver(key);
+        assertLost(fence::close);
+
+        assertLost(() -> execute(around, insert("after the caught error")));
+        around.rollback();
+        execute(around, insert("next transaction"));
+        around.commit();
+        assertRows("held " + fence.claim(), "next transaction");
     }
 
     public void holdsInsideTheTransactionsOfAFullPoolFinish() throws Exception {

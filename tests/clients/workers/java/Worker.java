@@ -11,6 +11,7 @@ import dev.fencedlock.NotAcquiredException;
 import dev.fencedlock.OrderedLock;
 import dev.fencedlock.RedissonLocks;
 import dev.fencedlock.StaleSnapshotException;
+import dev.fencedlock.Waiting;
 import dev.fencedlock.testing.SimulatedLoss;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -18,6 +19,7 @@ import java.io.InputStreamReader;
 import java.io.OutputStreamWriter;
 import java.io.PrintWriter;
 import java.io.StringReader;
+import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -36,11 +38,13 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
 import java.util.function.Supplier;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -78,6 +82,41 @@ public class Worker {
         private static final long serialVersionUID = 1;
     }
 
+    /** An open hold. ShedLock's is closed through its own lock. */
+    private static final class Open {
+        final Optional<Fence> fence;
+        final AutoCloseable lock;
+
+        Open(AutoCloseable lock) {
+            fence = lock instanceof Fence ? Optional.of((Fence) lock) : Fence.current();
+            this.lock = lock;
+        }
+    }
+
+    /** The test is this lock. */
+    private final class RemoteLock implements DistributedLock {
+        @Override
+        public boolean acquire() {
+            return ask("acquire").equals("yes");
+        }
+
+        @Override
+        public void release() {
+            if (ask("release").equals("expired")) {
+                throw new IllegalMonitorStateException("the lock has expired");
+            }
+        }
+
+        private String ask(String call) {
+            output.println(call);
+            try {
+                return input.readLine();
+            } catch (IOException closed) {
+                throw new UncheckedIOException(closed);
+            }
+        }
+    }
+
     private interface Use {
         Object on(Connection connection) throws SQLException, IOException;
     }
@@ -89,7 +128,7 @@ public class Worker {
     private BufferedReader input;
     private PrintWriter output;
     private String url;
-    private final Deque<AutoCloseable> holds = new ArrayDeque<>();
+    private final Deque<Open> holds = new ArrayDeque<>();
     private final Deque<SimulatedLoss> losses = new ArrayDeque<>();
     private Connection transaction;
     private PreparedStatement prepared;
@@ -179,16 +218,34 @@ public class Worker {
         }
     }
 
-    /** Sets {@link #dataSource} and {@link #fences}. */
-    void open(String jdbcUrl, int poolSize, List<String> options) throws Exception {
-        HikariDataSource pool = new HikariDataSource();
-        pool.setJdbcUrl(jdbcUrl);
-        pool.setMaximumPoolSize(poolSize);
-        pool.setMinimumIdle(0);
-        FencedDataSource fenced = new FencedDataSource(pool);
+    /** Sets {@link #dataSource} and {@link #fences}. {@code takes} is null unless the guard's calls have a separate address. */
+    void open(String jdbcUrl, int poolSize, DataSource takes, List<String> options) throws Exception {
+        FencedDataSource fenced = new FencedDataSource(pool(jdbcUrl, poolSize));
         resources.push(fenced);
         dataSource = fenced;
-        fences = new Fences(dataSource);
+        fences = takes == null ? new Fences(dataSource) : new Fences(dataSource).takeWith(takes);
+    }
+
+    private Object open(String[] words) throws Exception {
+        url = url(words);
+        List<String> options = new ArrayList<>(Arrays.asList(words).subList(6, words.length));
+        HikariDataSource takes = null;
+        if (!options.isEmpty() && options.get(0).matches("[0-9]+")) {
+            takes = pool(url.replace(":" + words[2] + "/", ":" + options.remove(0) + "/"), 1);
+            resources.push(takes);
+        }
+
+        open(url, Integer.parseInt(words[4]), takes, options);
+        lastOpened = this;
+        return url.startsWith("jdbc:h2") ? execute("create table items (run varchar(64), note varchar(64))") : null;
+    }
+
+    private static HikariDataSource pool(String jdbcUrl, int size) {
+        HikariDataSource pool = new HikariDataSource();
+        pool.setJdbcUrl(jdbcUrl);
+        pool.setMaximumPoolSize(size);
+        pool.setMinimumIdle(0);
+        return pool;
     }
 
     /** Uses the pool of another session, which closes it. */
@@ -200,10 +257,7 @@ public class Worker {
     Object command(String[] words) throws Exception {
         switch (words[0]) {
             case "open":
-                url = url(words);
-                open(url, Integer.parseInt(words[4]), Arrays.asList(words).subList(6, words.length));
-                lastOpened = this;
-                return url.startsWith("jdbc:h2") ? execute("create table items (run varchar(64), note varchar(64))") : null;
+                return open(words);
             case "attach":
                 attach(lastOpened);
                 return null;
@@ -211,22 +265,33 @@ public class Worker {
                 Cases.run(words[6], words[7], url(words), words[4]);
                 return null;
             case "hold":
-                holds.push(hold(words[1], words[2], words[3]));
+            case "hold-procedures":
+                holds.push(new Open(hold(words[1], words[2], words[3])));
+                if (words[0].equals("hold-procedures")) {
+                    Fence.current().get().allowProcedures();
+                }
                 return Fence.current().map(Fence::claim).orElse("not fenced");
             case "claim":
-                holds.push(Fence.of(decode(words[1])));
+                holds.push(new Open(Fence.of(decode(words[1]))));
                 return null;
             case "forwarded":
                 String text = words.length > 3 ? decode(words[3]) : null;
-                holds.push(words[2].equals("triggers") ? Fence.forwardedToTriggers(words[1], text) : Fence.forwarded(words[1], text));
+                holds.push(new Open(words[2].equals("triggers") ? Fence.forwardedToTriggers(words[1], text) : Fence.forwarded(words[1], text)));
                 return null;
             case "perform":
                 return perform(fences.ledger(words[1], words[2]), words[3], words[4], words[5]);
+            case "revoke":
+                fences.revoke(words[1], words[2]);
+                return null;
+            case "install":
+                fences.install(words[1], words.length > 2 ? words[2] : "");
+                return null;
             case "end":
-                holds.pop().close();
+                holds.peek().fence.ifPresent(Fence::complete);
+                holds.pop().lock.close();
                 return null;
             case "fail":
-                try (AutoCloseable hold = holds.pop()) {
+                try (AutoCloseable hold = holds.pop().lock) {
                     // The compiler warns of a resource that is not used.
                     Objects.requireNonNull(hold);
                     return execute(words[1]);
@@ -275,16 +340,16 @@ public class Worker {
             case "spawn":
                 spawned = inherit(() -> execute(words[1]));
                 return null;
+            case "spawn-running":
+                return spawnRunning(words[1], words[2]);
             case "propagate":
                 spawned = Fence.propagate(() -> execute(words[1]));
                 return null;
             case "spawn-hold":
                 spawned = Fence.propagate(() -> {
-                    AutoCloseable hold = hold(words[1], words[2], words[3]);
-                    try {
+                    try (AutoCloseable hold = hold(words[1], words[2], words[3])) {
+                        Objects.requireNonNull(hold);
                         return execute(words[4]);
-                    } finally {
-                        hold.close();
                     }
                 });
                 return null;
@@ -302,6 +367,22 @@ public class Worker {
             default:
                 return driverCommand(words);
         }
+    }
+
+    private Object spawnRunning(String first, String second) throws Exception {
+        FutureTask<Object> early = new FutureTask<>(() -> execute(first));
+        Semaphore joined = new Semaphore(0);
+        FutureTask<Object> task = start(inherit(() -> {
+            early.run();
+            joined.acquire();
+            return execute(second);
+        }));
+
+        spawned = () -> {
+            joined.release();
+            return task.get();
+        };
+        return early.get();
     }
 
     private String perform(Ledger ledger, String name, String key, String seconds) throws Exception {
@@ -412,6 +493,11 @@ public class Worker {
             case "several":
                 RLock[] locks = Arrays.stream(key.split(",")).distinct().map(Redis.CLIENT::getLock).toArray(RLock[]::new);
                 return fences.hold(name, Arrays.asList(key.split(",")), RedissonLocks.of(Redis.CLIENT.getMultiLock(locks), Duration.ZERO, LEASE));
+            case "remote":
+            case "remote-reentrant":
+                return fences.hold(name, key, new RemoteLock());
+            case "remote-waiting":
+                return fences.hold(name, key, Waiting.of(new RemoteLock()));
             case "ordered":
                 return fences.holdOrdered(name, ordered);
             case "row":

@@ -1,23 +1,33 @@
 package dev.fencedlock;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.regex.Pattern;
 
 /** Tells the two kinds of claim apart. Triggers check an ordinary one, and only {@code fencedlock.enter} a checked one. */
 final class Claims {
     private static final String SUFFIX = "-checked";
     /** The suffix is not enough, because a Lease's claim ends with a name that the user chooses. */
-    private static final Pattern CHECKED = Pattern.compile("(?m)^[^=\\n]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})" + SUFFIX + "$");
+    private static final Pattern CHECKED = Pattern.compile("[^=\\n]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})" + SUFFIX);
     private static final Pattern EPOCH_AND_HOLDER = Pattern.compile("(?s)[0-9]+@.+");
+    private static final Pattern WHOLE = Pattern.compile("[^=/\\s]+/[^=/\\s]+=[0-9]+@[^\\r]+");
 
     private Claims() {}
 
-    /** A claim that was obtained elsewhere may have several lines. One checked line is enough. */
     static boolean isChecked(String claim) {
-        return claim.contains(SUFFIX) && CHECKED.matcher(claim).find();
+        return claim.endsWith(SUFFIX) && CHECKED.matcher(claim).matches();
     }
 
-    static boolean isOneChecked(String text) {
-        return CHECKED.matcher(text).matches();
+    /** Returns a hold for each line of text that was obtained elsewhere. */
+    static List<Hold> parse(String text) {
+        List<Hold> holds = new ArrayList<>();
+        for (String line : String.valueOf(text).split("\n", -1)) {
+            if (!WHOLE.matcher(line).matches()) {
+                throw new InvalidClaimException("this text is not a claim: expected whole lines of the form namespace/lock=epoch@holder");
+            }
+            holds.add(Hold.fromElsewhere(line, false));
+        }
+        return holds;
     }
 
     /** Returns the text if it is one claim of the lock. Without triggers it must be a checked one, whose suffix shows that it is whole. */
@@ -35,7 +45,7 @@ final class Claims {
         if (!text.startsWith(prefix) || !EPOCH_AND_HOLDER.matcher(text.substring(prefix.length())).matches()) {
             throw new InvalidClaimException(lock, "incomplete", "");
         }
-        if (!hasTriggers && !isOneChecked(text)) {
+        if (!hasTriggers && !isChecked(text)) {
             throw new InvalidClaimException(lock, "incomplete", ". If triggers guard the lock's tables, call Fence.forwardedToTriggers");
         }
         return text;

@@ -3,18 +3,14 @@ package dev.fencedlock;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Predicate;
-import java.util.stream.Collectors;
 
 /** A claim in use. Until it is closed, the statements that its thread runs through a {@link FencedDataSource} carry the claim. */
 public final class Fence implements AutoCloseable {
@@ -44,68 +40,81 @@ public final class Fence implements AutoCloseable {
         }
     }
 
+    /** How the work of a hold has ended. {@link #close} cannot tell unless {@link #complete} has preceded it. */
+    enum Outcome { SUCCEEDED, FAILED, UNKNOWN }
+
     /** The fences of a task that has inherited some from the thread that submitted it. */
     @SuppressWarnings("serial")
     private static final class Inheritance extends CopyOnWriteArrayList<Fence> {
-        private final List<Fence> inherited;
+        /** Those that the task drops once their holds have ended cleanly. */
+        private final List<Fence> untilCleanEnd;
 
-        Inheritance(List<Fence> inherited) {
+        Inheritance(List<Fence> inherited, List<Fence> untilCleanEnd) {
             super(inherited);
-            this.inherited = inherited;
+            this.untilCleanEnd = new CopyOnWriteArrayList<>(untilCleanEnd);
         }
     }
 
     /** What closing a fence does, apart from removing its claim from the thread. */
     interface Ending {
-        void run(boolean hasFailed);
+        void run(Outcome outcome);
+
+        /** Follows the release of a lock that has run the hold as its callback. */
+        default void settle(boolean isReleased) {}
     }
 
-    private final String claim;
-    /** One for each key. Empty for a claim that was obtained elsewhere. */
+    /** One for each key, or for each line of a claim that was obtained elsewhere. */
     private final List<Hold> holds;
-    private final Ending ending;
+    final Ending ending;
     /** The thread that may re-enter the hold. Null if this fence can outlive the lock. */
     private final Thread owner;
     /** Kept so that another thread can close this fence. */
     private final List<Fence> siblings = CURRENT.get();
     private final AtomicBoolean closed = new AtomicBoolean();
+    /** Shared with the fences that retain this one. */
+    private final AtomicBoolean isComplete;
     /** True for the result of {@link #retainUnlessEndedCleanly}. */
     private volatile boolean endsWithCleanHold;
 
     Fence(List<Hold> holds, Ending ending) {
-        this(String.join("\n", claimsOf(holds)), holds, ending, Thread.currentThread());
+        this(holds, ending, Thread.currentThread(), new AtomicBoolean());
     }
 
-    private Fence(String claim, List<Hold> holds, Ending ending, Thread owner) {
-        this.owner = owner;
-        this.claim = claim;
+    private Fence(List<Hold> holds, Ending ending, Thread owner, AtomicBoolean isComplete) {
         this.holds = holds;
         this.ending = ending;
+        this.owner = owner;
+        this.isComplete = isComplete;
         siblings.add(this);
     }
 
-    /** Uses a claim that was obtained elsewhere, such as from a {@link LeaseGrant}. */
+    /**
+     * Uses a claim that was obtained elsewhere, such as from a {@link LeaseGrant}.
+     *
+     * @throws InvalidClaimException unless each line has the form {@code namespace/lock=epoch@holder}
+     */
     public static Fence of(String claim) {
-        if (!claim.contains("=")) {
-            throw new IllegalArgumentException("\"" + claim + "\" is not a claim: expected namespace/lock=epoch@holder");
-        }
-        return new Fence(claim, Collections.emptyList(), hasFailed -> {}, null);
+        return fromElsewhere(Claims.parse(claim));
     }
 
     /**
-     * Like {@link #of}, for text from another process.
+     * Like {@link #of}, for text from another process. A statement fails unless its database has the guard of that lock.
      *
      * @param lock the FencedLock's namespace/name
      * @param claim null if the request has none
      * @throws InvalidClaimException unless it is one whole checked claim of that lock
      */
     public static Fence forwarded(String lock, String claim) {
-        return of(Claims.requireForwarded(lock, claim, false));
+        return fromElsewhere(Collections.singletonList(Hold.fromElsewhere(Claims.requireForwarded(lock, claim, false), true)));
     }
 
     /** Like {@link #forwarded}, but accepts any claim of the lock. Use it only if triggers guard the tables, because they refuse a truncated one. */
     public static Fence forwardedToTriggers(String lock, String claim) {
-        return of(Claims.requireForwarded(lock, claim, true));
+        return fromElsewhere(Collections.singletonList(Hold.fromElsewhere(Claims.requireForwarded(lock, claim, true), true)));
+    }
+
+    private static Fence fromElsewhere(List<Hold> holds) {
+        return new Fence(holds, outcome -> {}, null, new AtomicBoolean());
     }
 
     /** This thread's innermost fence, for code such as a ShedLock task that did not open it. */
@@ -125,20 +134,16 @@ public final class Fence implements AutoCloseable {
         return () -> runWith(new CopyOnWriteArrayList<>(captured), task);
     }
 
-    /** Lets a task for another thread inherit this thread's holds. It writes without a hold's claim once that has ended without being lost. */
+    /**
+     * Lets a task for another thread inherit this thread's holds. It writes without a hold's claim once that has {@linkplain #complete ended cleanly},
+     * unless it has run a statement before.
+     */
     public static Runnable inherit(Runnable task) {
         List<Fence> captured = inUse(CURRENT.get());
-        return captured.isEmpty() ? task : () -> runWith(new Inheritance(captured), task);
-    }
-
-    /**
-     * Like {@link #inherit(Runnable)}, but only where that cannot make a healthy task fail: for a hold with checked transactions, whose claim no
-     * trigger demands. It is for integrations that pass holds on by default.
-     */
-    public static Runnable inheritIfHarmless(Runnable task) {
-        List<Fence> captured = inUse(CURRENT.get());
-        captured.removeIf(fence -> !fence.isEach(hold -> hold.defersReads || hold.claim.isEmpty()));
-        return captured.isEmpty() ? task : () -> runWith(new Inheritance(captured), task);
+        List<Fence> untilCleanEnd = new ArrayList<>(captured);
+        // This thread is still checked under these, and so is its task.
+        untilCleanEnd.removeIf(Fence::hasEndedCleanly);
+        return captured.isEmpty() ? task : () -> runWith(new Inheritance(captured, untilCleanEnd), task);
     }
 
     /** Returns a view of an executor whose tasks {@linkplain #inherit(Runnable) inherit} the holds in which they are submitted. */
@@ -173,12 +178,26 @@ public final class Fence implements AutoCloseable {
 
     /** Returns {@code namespace/lock=epoch@holder}, on one line for each key, or "" if fencing is off. */
     public String claim() {
-        return claim;
+        return String.join("\n", new Scope(null, holds).claims);
+    }
+
+    /**
+     * Reports that the work has succeeded. Call it as the last statement of the block, because {@link #close} cannot see a failure. Without it, the
+     * tasks that have inherited the hold stay checked after its end.
+     */
+    public void complete() {
+        isComplete.set(true);
+    }
+
+    /** Allows CALL with checked transactions on MySQL, and returns this fence. What a procedure writes after a commit of its own is not fenced. */
+    public Fence allowProcedures() {
+        holds.forEach(hold -> hold.allowsProcedures = true);
+        return this;
     }
 
     /** Restarts each key's {@code keyRetention}, or throws {@link LostOwnershipException}. It does not extend the application's lock. */
     public void extend() throws SQLException {
-        if (holds.isEmpty()) {
+        if (holds.get(0).target == null) {
             throw new IllegalStateException("only a fence from Fences.hold has a key to extend");
         }
         Hold.refuseIfLost(holds);
@@ -210,7 +229,7 @@ public final class Fence implements AutoCloseable {
     }
 
     private ForeignTransaction transactionOf(SqlRunner sql) throws SQLException {
-        if (holds.isEmpty()) {
+        if (holds.get(0).target == null) {
             throw new IllegalStateException("only a fence from Fences.hold knows its database, and can check a transaction");
         }
         Scope scope = scopeOfHolds(holds).plus(scopeOf(siblings));
@@ -218,10 +237,7 @@ public final class Fence implements AutoCloseable {
         return new ForeignTransaction(holds.get(0).server, scope, sql);
     }
 
-    /**
-     * Keeps the claim, but not the lock, on this thread until the result is closed. Use it for writes that follow the hold, such as an ORM's flush.
-     * Until then, {@link #close} takes the hold's work for uncommitted.
-     */
+    /** Keeps the claim, but not the lock, on this thread until the result is closed. Use it for writes that follow the hold, such as an ORM's flush. */
     public Fence retain() {
         holds.forEach(hold -> hold.isRetained = true);
         return keep();
@@ -236,15 +252,9 @@ public final class Fence implements AutoCloseable {
 
     private Fence keep() {
         Object transaction = new Object();
-        for (Hold hold : holds) {
-            hold.openTransactions.add(transaction);
-            hold.keepFor(transaction);
-        }
-        Fence retained = new Fence(claim, holds, hasFailed -> holds.forEach(hold -> {
-            hold.openTransactions.remove(transaction);
-            hold.stopKeepingFor(transaction);
-        }), null);
-        if (claim.isEmpty()) {
+        holds.forEach(hold -> hold.keepFor(transaction));
+        Fence retained = new Fence(holds, outcome -> holds.forEach(hold -> hold.stopKeepingFor(transaction)), null, isComplete);
+        if (claim().isEmpty()) {
             // With fencing off there is no claim to keep, and a simulated loss must end with its hold.
             retained.siblings.remove(retained);
         }
@@ -252,37 +262,43 @@ public final class Fence implements AutoCloseable {
     }
 
     /**
-     * Removes the claim from its thread, then releases the application's lock. If that fails while a transaction that the hold has used is still open,
-     * it throws the lock's exception, so that the transaction is rolled back. Otherwise it logs the failure.
+     * Removes the claim from its thread, and releases the application's lock. It passes on the lock's exception, and wraps a checked one in an
+     * {@link IllegalStateException}.
      *
+     * @throws UncheckedLostOwnershipException if another worker has taken the key during the hold
      * @throws NothingCheckedException with {@link Fences#requireCheck}, if no statement was checked in the hold
      */
     @Override
     public void close() {
-        close(false);
+        close(isComplete() ? Outcome.SUCCEEDED : Outcome.UNKNOWN);
+    }
+
+    boolean isComplete() {
+        return isComplete.get();
     }
 
     /** Runs a task and closes this fence. Unlike try-with-resources, it lets the hold know whether the task has failed. */
     <T, E extends Exception> T closeAfter(Task<T, E> task) throws E, SQLException {
-        boolean hasFailed = true;
+        T result;
         try {
-            T result = task.run();
-            hasFailed = false;
-            return result;
-        } finally {
-            close(hasFailed);
+            result = task.run();
+        } catch (Exception | Error failure) {
+            try {
+                close(Outcome.FAILED);
+            } catch (RuntimeException atEnd) {
+                failure.addSuppressed(atEnd);
+            }
+            throw failure;
         }
+
+        close(Outcome.SUCCEEDED);
+        return result;
     }
 
-    /** The lock may have expired, so the hold's leftover work stays checked. */
-    void noteFailedRelease() {
-        holds.forEach(hold -> hold.stateAtEnd = ClaimState.UNKNOWN);
-    }
-
-    private void close(boolean hasFailed) {
+    private void close(Outcome outcome) {
         if (!closed.getAndSet(true)) {
             siblings.remove(this);
-            ending.run(hasFailed);
+            ending.run(outcome);
         }
     }
 
@@ -291,62 +307,60 @@ public final class Fence implements AutoCloseable {
         return CURRENT.get().stream()
             .filter(outer -> outer.owner == Thread.currentThread() && !outer.closed.get())
             .flatMap(outer -> outer.holds.stream())
-            .filter(hold -> hold.target.equals(target))
+            .filter(hold -> target.equals(hold.target))
             .findFirst();
     }
 
-    /** This thread's claims and holds. */
+    /** This thread's holds. */
     static Scope scope() {
         List<Fence> fences = CURRENT.get();
         return fences.isEmpty() && PROCESS_CLAIM.isEmpty() ? Scope.NONE : scopeOf(fences);
     }
 
-    /** Only these holds, in this thread's context. */
-    static Scope scopeOfHolds(List<Hold> holds) {
-        return new Scope(CURRENT.get(), claimsOf(holds), new LinkedHashSet<>(holds));
+    /** Like {@link #scope}, for a statement. A task that runs one during a hold may be abandoned work of it, so it stays checked. */
+    static Scope scopeOfStatement() {
+        List<Fence> fences = CURRENT.get();
+        if (fences instanceof Inheritance) {
+            ((Inheritance) fences).untilCleanEnd.removeIf(fence -> !fence.hasEndedCleanly());
+        }
+        return scope();
     }
 
-    private static Set<String> claimsOf(List<Hold> holds) {
-        return holds.stream().map(hold -> hold.claim).filter(claim -> !claim.isEmpty()).collect(Collectors.toCollection(LinkedHashSet::new));
+    /** Only these holds, in this thread's context. */
+    static Scope scopeOfHolds(List<Hold> holds) {
+        return new Scope(CURRENT.get(), holds);
     }
 
     private static Scope scopeOf(List<Fence> fences) {
-        Set<String> claims = new LinkedHashSet<>();
-        Set<Hold> holds = new LinkedHashSet<>();
-        claims.add(PROCESS_CLAIM);
+        List<Hold> holds = PROCESS_CLAIM.isEmpty() ? new ArrayList<>() : Claims.parse(PROCESS_CLAIM);
         List<Fence> all = inUse(fences);
         for (int index = 0; index < all.size(); index++) {
             Fence fence = all.get(index);
-            if (fence.holds.isEmpty()) {
-                claims.add(fence.claim);
-            }
             for (Hold hold : fence.holds) {
                 // A new hold replaces a propagated one for the same key only if that has ended.
                 if (!fence.closed.get() || all.subList(index + 1, all.size()).stream().noneMatch(later -> later.isFor(hold.target))) {
-                    claims.add(hold.claim);
                     holds.add(hold);
                 }
             }
         }
-        claims.remove("");
-        return new Scope(all.isEmpty() ? null : fences, claims, holds);
+        return new Scope(all.isEmpty() ? null : fences, holds);
     }
 
-    /** Leaves out the fences that this context has only for as long as their holds may turn out to be lost. */
+    /** Leaves out the fences that this context has only until their holds have ended cleanly. */
     private static List<Fence> inUse(List<Fence> fences) {
         List<Fence> kept = new ArrayList<>(fences);
-        kept.removeIf(fence -> fence.endsWithCleanHold && fence.isEach(Hold::hasEndedCleanly));
         if (fences instanceof Inheritance) {
-            kept.removeIf(fence -> ((Inheritance) fences).inherited.contains(fence) && fence.isEach(hold -> hold.stateAtEnd.isCurrent()));
+            kept.removeIf(fence -> ((Inheritance) fences).untilCleanEnd.contains(fence) && fence.hasEndedCleanly());
         }
+        kept.removeIf(fence -> fence.endsWithCleanHold && fence.holds.stream().allMatch(Hold::hasReleasedTransactions));
         return kept;
     }
 
-    private boolean isEach(Predicate<Hold> condition) {
-        return !holds.isEmpty() && holds.stream().allMatch(condition);
+    private boolean hasEndedCleanly() {
+        return holds.stream().allMatch(Hold::hasEndedCleanly);
     }
 
     private boolean isFor(Target target) {
-        return holds.stream().anyMatch(hold -> hold.target.equals(target));
+        return target != null && holds.stream().anyMatch(hold -> target.equals(hold.target));
     }
 }

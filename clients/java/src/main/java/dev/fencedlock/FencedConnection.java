@@ -6,6 +6,7 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 
@@ -40,15 +41,12 @@ final class FencedConnection {
         borrower = BorrowedConnections.ofThisThread().add(this);
         Scope own = Fence.scope();
         if (!own.claims.isEmpty() && isInManualMode()) {
-            transaction.begin(own);
+            transaction.bind(own);
         }
     }
 
-    /** A hold has ended on this connection's thread. If a transaction is open, its later writes carry the claim. */
-    void surround(Scope scope) {
-        if (mayBeInTransaction && isInManualMode()) {
-            transaction.surround(scope);
-        }
+    Optional<OpenTransaction> openTransaction() {
+        return mayBeInTransaction && isInManualMode() ? Optional.of(transaction) : Optional.empty();
     }
 
     void noteChanges(Scope scope) {
@@ -71,12 +69,12 @@ final class FencedConnection {
 
     /** True if this is a proxy of that connection, and may be inside a transaction. */
     boolean hasTransactionOn(Connection other) {
-        return connection == other && mayBeInTransaction && isInManualMode();
+        return connection == other && openTransaction().isPresent();
     }
 
     /** Runs one statement. After a COMMIT or ROLLBACK in SQL text, the next transaction must not get the claims of this one. */
-    Object execute(String sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
-        return executeBatch(Fence.scope(), Collections.singletonList(sql), statement, () -> {
+    Object execute(String sql, Statement statement, Pipeline pipeline, Transactions.Work<Object> call) throws SQLException {
+        return executeBatch(Fence.scopeOfStatement(), Collections.singletonList(sql), statement, isExposed ? null : pipeline, () -> {
             try {
                 if (transaction.isUsed() && SqlText.commits(sql)) {
                     checkReads();
@@ -90,8 +88,8 @@ final class FencedConnection {
         });
     }
 
-    /** {@code statement} is null for a change through a result set. */
-    Object executeBatch(Scope own, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
+    /** {@code statement} is null for a change through a result set, and {@code pipeline} if the statement has none. */
+    Object executeBatch(Scope own, List<String> sql, Statement statement, Pipeline pipeline, Transactions.Work<Object> call) throws SQLException {
         return inTurn(() -> {
             OpenTransaction outer = followManaged(own);
             if (!own.holds.isEmpty() && !own.unfencedHolds().isEmpty()) {
@@ -104,7 +102,7 @@ final class FencedConnection {
                 return call.run();
             }
             try {
-                return isRead ? session.read(scope, sql.get(0), call) : session.execute(scope, !own.claims.isEmpty(), sql, statement, call);
+                return isRead ? session.read(scope, sql.get(0), call) : session.execute(scope, !own.claims.isEmpty(), sql, statement, pipeline, call);
             } catch (SQLException error) {
                 throw classify(error);
             }
@@ -113,7 +111,7 @@ final class FencedConnection {
 
     /** Rows in a batch are work of the hold, even if they are sent after it. */
     void addToBatch() throws SQLException {
-        Scope own = Fence.scope();
+        Scope own = Fence.scopeOfStatement();
         if (!own.holds.isEmpty() && !connection.getAutoCommit()) {
             transaction.addToBatch(own.holds);
         }
@@ -122,7 +120,7 @@ final class FencedConnection {
     /** The driver's own API, such as COPY, bypasses the proxies. */
     void claimForDriver() throws SQLException {
         isExposed = true;
-        Scope own = Fence.scope();
+        Scope own = Fence.scopeOfStatement();
         if (!own.claims.isEmpty()) {
             turn.lock();
         } else if (!turn.tryLock()) {
@@ -226,7 +224,7 @@ final class FencedConnection {
         call.run();
         borrower = borrower.moveToThisThread(this);
         if (begins || !mayBeInTransaction) {
-            transaction.begin(Fence.scope());
+            transaction.bind(Fence.scope());
         }
         isLocal |= begins;
         mayBeInTransaction = true;

@@ -12,7 +12,7 @@ import javax.sql.DataSource;
 /** Sends the current thread's claims with each statement. Wrap the pool itself, and give the result to everything that used the pool. */
 public final class FencedDataSource implements DataSource, AutoCloseable {
     final ManagedClaims managed;
-    final Semaphore connectionsOutsidePool = TakeConnections.newLimit();
+    final Semaphore connectionsOutsidePool = TakeConnections.newQuota();
     final SpareConnections spares = new SpareConnections();
     private final DataSource pool;
 

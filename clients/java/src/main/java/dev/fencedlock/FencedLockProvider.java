@@ -56,10 +56,7 @@ public final class FencedLockProvider implements LockProvider {
             // An outer provider takes this fence. A take here would outdate its ticket on every attempt.
             return provider.lock(configuration);
         }
-        // ShedLock's locks are not reentrant. Its task executor handles nested calls without asking the provider.
-        if (Fence.running(target).isPresent()) {
-            return Optional.empty();
-        }
+
         Acquisition acquisition = new Acquisition(configuration);
         try {
             acquisition.fence = fences.hold(name, configuration.getName(), acquisition);
@@ -100,9 +97,18 @@ public final class FencedLockProvider implements LockProvider {
             held.unlock();
         }
 
+        /** ShedLock calls this in a finally block, where an exception would replace that of the task. */
         @Override
         public void unlock() {
-            fence.close();
+            try {
+                fence.close();
+            } catch (UncheckedLostOwnershipException lost) {
+                // With a further cause, the provider's own unlock has thrown too.
+                if (fence.isComplete() || lost.getCause().getCause() != null) {
+                    throw lost;
+                }
+                Log.warn(lost.getMessage());
+            }
         }
 
         /** The task keeps its claim. */

@@ -39,14 +39,15 @@ final class FencingOff {
     private FencingOff() {}
 
     /** Throws unless the database is known to have no enforcing guard for the lock. The answer is not cached, because a guard may be installed later. */
-    static void permit(Connection connection, String name) throws SQLException {
+    static Server permit(Connection connection, String name, TimeLimit limit) throws SQLException {
         Log.warnOnce("fencing is off (FENCEDLOCK_FENCING=off): locks are still acquired, "
             + "but the writes of a former owner are not refused. Use this only for tests and development");
-        if (!maySkipFence(connection, name)) {
+        if (!limit.forAnswer(connection, () -> maySkipFence(connection, name))) {
             throw new SQLNonTransientException("fencing is off, but this database has an enforcing guard for " + name
                 + ", or this database user cannot rule one out: remove FENCEDLOCK_FENCING=off or the framework's setting. "
                 + "On MySQL, a user of a test database needs the TRIGGER privilege on its schema");
         }
+        return Server.of(connection);
     }
 
     private static boolean maySkipFence(Connection connection, String name) throws SQLException {
@@ -60,17 +61,11 @@ final class FencingOff {
         }
     }
 
-    /** Such a guard may have no triggers. If it enforces, it refuses a claim with the epoch 0, and does not count that. */
+    /** Such a guard may have no triggers. */
     private static boolean checksTransactions(Connection connection, String name) throws SQLException {
         MySql.pin(connection);
         try {
-            Transactions.run(connection, () -> MySql.tryEnter(connection, Collections.singleton(name + "=0@0-0000000000000000-checked")));
-            return false;
-        } catch (SQLException error) {
-            if (!LostOwnershipException.isCauseOf(error)) {
-                throw error;
-            }
-            return true;
+            return Transactions.run(connection, () -> MySql.checksTransactions(connection, name));
         } finally {
             Transactions.execute(connection, MySql.setClaim(Collections.emptySet()));
         }

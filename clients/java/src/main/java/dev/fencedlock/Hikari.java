@@ -30,23 +30,23 @@ final class Hikari {
         }
     }
 
-    /** Empty if the pool has no idle connection. */
-    Optional<Connection> borrowIdle() throws SQLException {
-        if (!(settings.getHikariPoolMXBean() instanceof HikariPool) || settings.isClosed()) {
-            // The first call starts the pool.
-            return Optional.of(wrapper.getConnection());
+    /** Null if the pool has no idle connection. */
+    Connection borrowIdle(TimeLimit limit) throws SQLException {
+        // The first call starts the pool.
+        boolean isRunning = settings.getHikariPoolMXBean() instanceof HikariPool && !settings.isClosed();
+        if (isRunning && pool().getIdleConnections() == 0) {
+            return null;
         }
-        if (pool().getIdleConnections() == 0) {
-            return Optional.empty();
-        }
-        if (wrapper != settings) {
-            // The wrapper may prepare its connections, so it is bypassed only when the pool is exhausted.
-            return Optional.of(wrapper.getConnection());
-        }
+
+        // A wrapper may prepare its connections, so it is bypassed only when the pool is exhausted.
+        return isRunning && wrapper == settings ? limit.forConnection(this::borrowAtOnce) : limit.forWait(wrapper::getConnection);
+    }
+
+    private Connection borrowAtOnce() throws SQLException {
         try {
-            return Optional.of(pool().getConnection(0));
+            return pool().getConnection(0);
         } catch (SQLTransientConnectionException taken) {
-            return Optional.empty();
+            return null;
         }
     }
 
@@ -71,14 +71,6 @@ final class Hikari {
     /** Whether the pool would keep a connection of this age. */
     boolean wouldKeep(long ageMillis) {
         return !settings.isClosed() && (settings.getMaxLifetime() == 0 || ageMillis < settings.getMaxLifetime());
-    }
-
-    boolean isValid(Connection connection) {
-        try {
-            return connection.isValid((int) Math.max(1, settings.getValidationTimeout() / 1000));
-        } catch (SQLException | RuntimeException broken) {
-            return false;
-        }
     }
 
     private Connection logIn(DataSource driver) throws SQLException {

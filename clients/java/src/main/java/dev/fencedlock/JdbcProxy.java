@@ -41,18 +41,21 @@ final class JdbcProxy implements InvocationHandler {
     /** Null for the connection. */
     private final JdbcProxy parent;
     private final String preparedSql;
+    /** Null unless this is a statement that may be sent together with its check. */
+    private final Pipeline pipeline;
     private final List<String> batch = new ArrayList<>();
     /** A batch keeps the claims under which it was filled, so that a later hold cannot send a former owner's rows. */
     private Scope batchScope = Scope.NONE;
     /** A driver that returns the same result set twice must still do so. */
     private volatile JdbcProxy lastRows;
 
-    private JdbcProxy(FencedConnection connection, Class<?> type, Object target, JdbcProxy parent, String preparedSql) {
+    private JdbcProxy(FencedConnection connection, Class<?> type, Object target, JdbcProxy parent, String preparedSql, Pipeline pipeline) {
         this.connection = connection;
         this.type = type;
         this.target = target;
         this.parent = parent;
         this.preparedSql = preparedSql;
+        this.pipeline = pipeline;
         self = newProxy();
     }
 
@@ -61,7 +64,7 @@ final class JdbcProxy implements InvocationHandler {
         if (withoutProxy(connection) != connection) {
             return connection;
         }
-        return (Connection) new JdbcProxy(new FencedConnection(connection, managed), Connection.class, connection, null, "").self;
+        return (Connection) new JdbcProxy(new FencedConnection(connection, managed), Connection.class, connection, null, "", null).self;
     }
 
     static Connection withoutProxy(Connection connection) {
@@ -93,6 +96,13 @@ final class JdbcProxy implements InvocationHandler {
     }
 
     private Object dispatch(Method method, Object[] args) throws SQLException {
+        if (pipeline != null) {
+            if (pipeline.answers(method)) {
+                return pipeline.answer(method, args);
+            }
+            pipeline.observe(method, args);
+        }
+
         if (!method.getDeclaringClass().getName().startsWith("java.")) {
             if (type == Connection.class || method.getName().startsWith("exec")) {
                 connection.claimForDriver();
@@ -129,11 +139,11 @@ final class JdbcProxy implements InvocationHandler {
             case "executeQuery":
             case "executeUpdate":
             case "executeLargeUpdate":
-                return connection.execute(sql(args), (Statement) target, () -> call(method, args));
+                return connection.execute(sql(args), (Statement) target, pipeline, () -> call(method, args));
             case "insertRow":
             case "updateRow":
             case "deleteRow":
-                return connection.execute(SqlText.ROW_CHANGE, null, () -> call(method, args));
+                return connection.execute(SqlText.ROW_CHANGE, null, null, () -> call(method, args));
             case "commit":
             case "rollback":
             case "setAutoCommit":
@@ -147,7 +157,7 @@ final class JdbcProxy implements InvocationHandler {
     /** A driver discards a batch that fails. So must a failed check, or the statement's next user would send those rows too. */
     private Object executeBatch(Method method, Object[] args) throws SQLException {
         try {
-            return connection.executeBatch(batchScope.plus(Fence.scope()), batch, (Statement) target, () -> {
+            return connection.executeBatch(batchScope.plus(Fence.scopeOfStatement()), batch, (Statement) target, null, () -> {
                 forgetBatch();
                 return call(method, args);
             });
@@ -179,13 +189,18 @@ final class JdbcProxy implements InvocationHandler {
         if (returned == ResultSet.class) {
             JdbcProxy rows = lastRows;
             if (rows == null || rows.target != result) {
-                rows = new JdbcProxy(connection, returned, result, this, "");
+                rows = new JdbcProxy(connection, returned, result, this, "", null);
                 lastRows = type == DatabaseMetaData.class ? null : rows;
             }
             return rows.self;
         }
-        boolean isStatement = Statement.class.isAssignableFrom(returned);
-        return isStatement || returned == DatabaseMetaData.class ? new JdbcProxy(connection, returned, result, this, sql(args)).self : result;
+        if (!Statement.class.isAssignableFrom(returned) && returned != DatabaseMetaData.class) {
+            return result;
+        }
+
+        // The second of two arguments asks for generated keys, which the driver expects in the first result.
+        boolean mayPipeline = method.getName().equals("createStatement") || method.getName().equals("prepareStatement") && args.length != 2;
+        return new JdbcProxy(connection, returned, result, this, sql(args), mayPipeline ? new Pipeline((Statement) result) : null).self;
     }
 
     private JdbcProxy root() {
@@ -234,6 +249,10 @@ final class JdbcProxy implements InvocationHandler {
     }
 
     private Object call(Method method, Object[] args) throws SQLException {
+        return call(target, method, args);
+    }
+
+    static Object call(Object target, Method method, Object[] args) throws SQLException {
         try {
             return method.invoke(target, args);
         } catch (InvocationTargetException thrown) {

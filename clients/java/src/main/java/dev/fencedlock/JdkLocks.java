@@ -1,11 +1,16 @@
 package dev.fencedlock;
 
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 
-/** Adapts a distributed {@link Lock}, such as one from Spring Integration's {@code LockRegistry}, for {@link Fences#hold}. */
+/** Adapts a distributed {@link Lock}, such as one from Spring Integration's {@code LockRegistry}, for {@link Fences#hold}. It rejects a read lock. */
 public final class JdkLocks {
+    private static final List<String> SHARED_LOCKS = Arrays.asList(
+        "java.util.concurrent.locks.ReentrantReadWriteLock$ReadLock", "java.util.concurrent.locks.StampedLock$ReadLockView", "org.redisson.RedissonReadLock");
+
     private JdkLocks() {}
 
     /** Waits for the lock without a limit. */
@@ -18,11 +23,20 @@ public final class JdkLocks {
         return new Adapter(lock, wait);
     }
 
+    static void rejectShared(Lock lock) {
+        for (Class<?> type = lock.getClass(); type != null; type = type.getSuperclass()) {
+            if (SHARED_LOCKS.contains(type.getName())) {
+                throw new IllegalArgumentException("a shared lock has several owners at once, so it cannot be fenced: use it without a hold");
+            }
+        }
+    }
+
     private static final class Adapter implements DistributedLock {
         private final Lock lock;
         private final Duration timeout;
 
         Adapter(Lock lock, Duration timeout) {
+            rejectShared(lock);
             this.lock = lock;
             this.timeout = timeout;
         }
@@ -34,6 +48,11 @@ public final class JdkLocks {
             }
             lock.lockInterruptibly();
             return true;
+        }
+
+        @Override
+        public boolean waits() {
+            return timeout == null || timeout.toMillis() > 0;
         }
 
         @Override

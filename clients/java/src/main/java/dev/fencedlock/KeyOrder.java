@@ -56,6 +56,6 @@ final class KeyOrder {
     }
 
     private static String digest(Fence.Target target) {
-        return Sha256.hex(target.name + "=" + target.key).substring(0, 24);
+        return Hex.ofSha256(target.name + "=" + target.key).substring(0, 24);
     }
 }

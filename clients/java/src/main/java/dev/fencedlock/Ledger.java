@@ -246,12 +246,13 @@ public final class Ledger {
     }
 
     private String[] step(String template, String function, String item, String... arguments) throws SQLException {
-        Scope scope = Fence.scope();
+        Scope scope = Fence.scopeOfStatement();
         Hold.refuseIfLost(scope.holds);
         scope.markChecked();
+        String lock = scope.holds.stream().map(hold -> hold.lock).findFirst().orElse("this ledger");
         String sql = String.format(template, quote(schema) + "." + quote(table + "_" + function), ITEM);
         try {
-            return commitWhenReadmitted(connection -> row(connection, sql, item, String.join("\n", scope.claims), arguments));
+            return commitWhenReadmitted(lock, connection -> row(connection, sql, item, String.join("\n", scope.claims), arguments));
         } catch (SQLException error) {
             if (NO_CLAIM.equals(error.getSQLState())) {
                 throw new LostOwnershipException(error.getMessage(), error);
@@ -265,10 +266,10 @@ public final class Ledger {
     }
 
     /** An interrupt ends the retries, and stays set. */
-    private String[] commitWhenReadmitted(TakeConnections.Use<String[]> step) throws SQLException {
+    private String[] commitWhenReadmitted(String lock, TakeConnections.Use<String[]> step) throws SQLException {
         for (int retries = 0; ; retries++) {
             try {
-                return guard.commitAlone(step);
+                return guard.commitAlone(lock, step);
             } catch (SQLException error) {
                 if (!NOT_READMITTED.equals(error.getSQLState()) || retries == RETRIES || !pause()) {
                     throw error;
@@ -288,6 +289,10 @@ public final class Ledger {
     }
 
     private static String[] row(Connection connection, String sql, String item, String claims, String[] arguments) throws SQLException {
+        if (Server.of(connection) != Server.POSTGRES) {
+            throw new SQLNonTransientException("the ledger needs PostgreSQL");
+        }
+
         try (PreparedStatement statement = connection.prepareStatement(sql)) {
             statement.setString(1, item);
             statement.setString(2, claims);

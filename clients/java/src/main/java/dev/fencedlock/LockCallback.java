@@ -27,12 +27,12 @@ final class LockCallback<T> {
         Runnable here = this::runOnce;
         Runnable elsewhere = Fence.inherit(here);
         boolean wasCalled;
+        boolean isReleased = false;
         try {
             lock.run(() -> (Thread.currentThread() == caller ? here : elsewhere).run());
+            isReleased = true;
         } catch (Exception error) {
-            if (opened != null && failure == null) {
-                opened.noteFailedRelease();
-            }
+            isReleased = error == failure;
             // The lock may translate an unchecked exception, as it does without a hold. It must not hide a refusal, and expects no checked exception.
             if (failure == null || failure == error || failure instanceof RuntimeException && !LostOwnershipException.isCauseOf(failure)) {
                 throw error;
@@ -42,9 +42,13 @@ final class LockCallback<T> {
             }
         } finally {
             wasCalled = isSpent.getAndSet(true);
+            if (opened != null) {
+                opened.ending.settle(isReleased);
+            }
         }
+
         if (!wasCalled) {
-            throw new NotAcquiredException(name);
+            throw NotAcquiredException.ofLock(name);
         }
         if (!hasEnded) {
             throw new IllegalStateException("the lock of " + name + " returned while its callback was running: make it wait for the callback");

@@ -57,6 +57,10 @@ final class ManagedClaims {
         return key() == null ? ASSUMED_CHANGES : manager.unflushedChanges();
     }
 
+    boolean isInTest() {
+        return manager != null && manager.isInTest();
+    }
+
     boolean isOpen(OpenTransaction transaction) {
         return open.containsValue(transaction);
     }

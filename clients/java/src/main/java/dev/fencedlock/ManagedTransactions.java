@@ -30,4 +30,9 @@ public interface ManagedTransactions {
     default Set<Object> unflushedChanges() {
         return ManagedClaims.ASSUMED_CHANGES;
     }
+
+    /** True if a test framework has put a transaction around the calling thread's test. Code that must change then only logs a warning. */
+    default boolean isInTest() {
+        return false;
+    }
 }

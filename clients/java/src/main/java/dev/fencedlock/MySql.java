@@ -5,7 +5,6 @@ import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.sql.SQLFeatureNotSupportedException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
 import java.util.Arrays;
@@ -20,6 +19,12 @@ final class MySql {
     static final List<Integer> NO_GUARD = Arrays.asList(1049, 1305, 1370);
     /** The server, and not only the transaction, is read-only. */
     static final List<Integer> READ_ONLY = Arrays.asList(1290, 1836);
+    /** These commit themselves, and fail inside a transaction. */
+    static final String TICKET = "call fencedlock.ticket(?)";
+    static final String BEGIN_HOLD = "call fencedlock.begin_hold(?, ?, ?, ?, ?)";
+    static final String END_HOLD = "call fencedlock.end_hold(?, ?, ?)";
+    static final String EXTEND_KEY = "call fencedlock.extend_key(?, ?)";
+    static final String CLAIM_STATE = "call fencedlock.claim_state(?, ?)";
     /** Follows {@link #addClaim}. */
     static final String ENTER_ADDED = "call fencedlock.enter(@fencedlock_claim)";
 
@@ -38,22 +43,6 @@ final class MySql {
     private static final Pattern FENCES = Pattern.compile("'(key_)?fences'");
 
     private MySql() {}
-
-    /** The call that stands for a function of PostgreSQL. It commits itself, and fails inside a transaction. */
-    static String procedure(String function) throws SQLException {
-        switch (function) {
-            case Postgres.TICKET:
-                return "call fencedlock.ticket(?)";
-            case Postgres.TAKE_CHECKED:
-                return "call fencedlock.take_checked(?, ?, ?)";
-            case Postgres.EXTEND_KEY:
-                return "call fencedlock.extend_key(?, ?)";
-            case Postgres.CLAIM_STATE:
-                return "call fencedlock.claim_state(?, ?)";
-            default:
-                throw new SQLFeatureNotSupportedException("MySQL does not support ordered tokens: use hold with `epochs: Database`");
-        }
-    }
 
     static String setClaim(Set<String> claims) {
         return "set @fencedlock_claim = " + literal(claims);
@@ -79,11 +68,33 @@ final class MySql {
             Transactions.execute(connection, enter(claims));
             return true;
         } catch (SQLException error) {
-            if (!NO_GUARD.contains(error.getErrorCode()) && error.getErrorCode() != NO_ACCESS_TO_SCHEMA) {
+            if (!isRoutineMissing(error)) {
                 throw error;
             }
             return false;
         }
+    }
+
+    static boolean isRoutineMissing(SQLException error) {
+        return NO_GUARD.contains(error.getErrorCode()) || error.getErrorCode() == NO_ACCESS_TO_SCHEMA;
+    }
+
+    /** True if the lock's guard enforces checked transactions. It then refuses a claim with the epoch 0, and does not count that. It sets the claim. */
+    static boolean checksTransactions(Connection connection, String lock) throws SQLException {
+        try {
+            tryEnter(connection, Collections.singleton(lock + "=0@0-0000000000000000-checked"));
+            return false;
+        } catch (SQLException error) {
+            if (!LostOwnershipException.isCauseOf(error)) {
+                throw error;
+            }
+            return true;
+        }
+    }
+
+    static SQLException callsProcedure() {
+        return new SQLNonTransientException(MustChange.PREFIX + "a procedure could commit, which would end the transaction that checks the claim: "
+            + "run CALL outside the hold, or call fence.allowProcedures() if no procedure of the hold commits");
     }
 
     /** The refusal that a trigger raises in this case. {@code enter} starts no snapshot, so it cannot tell. */
@@ -177,11 +188,7 @@ final class MySql {
 
     /** Hexadecimal depends on neither the character set nor the SQL mode. */
     static String literal(Set<String> claims) {
-        StringBuilder hex = new StringBuilder();
-        for (byte octet : bytes(claims)) {
-            hex.append(Character.forDigit(octet >> 4 & 0xf, 16)).append(Character.forDigit(octet & 0xf, 16));
-        }
-        return claims.isEmpty() ? "null" : "x'" + hex + "'";
+        return claims.isEmpty() ? "null" : "x'" + Hex.ofText(String.join("\n", claims)) + "'";
     }
 
     private static byte[] bytes(Set<String> claims) {

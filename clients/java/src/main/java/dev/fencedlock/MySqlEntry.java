@@ -54,6 +54,9 @@ final class MySqlEntry {
                 tablesLockedUnder = scope.claims;
             }
         }
+        if (effect == Effect.CALLS && scope.holds.stream().anyMatch(hold -> Claims.isChecked(hold.claim) && !hold.allowsProcedures)) {
+            MustChange.report(MySql.callsProcedure(), scope.isEnforced());
+        }
         if (effect == Effect.COMMITS) {
             throwIfFailed();
         }
@@ -63,9 +66,9 @@ final class MySqlEntry {
                 isPinned = true;
                 return executeAndCommit(scope, statement, call);
             }
-            boolean needsEntry = effect == Effect.NONE || effect == Effect.MAY_END;
-            Transactions.Work<Object> work = effect == Effect.MAY_END && !isStreamed(statement) ? () -> callProcedure(scope, call) : call;
-            if (needsEntry && !enterTransaction(scope)) {
+            boolean mayEnd = effect == Effect.MAY_END || effect == Effect.CALLS;
+            Transactions.Work<Object> work = mayEnd && !isStreamed(statement) ? () -> callProcedure(scope, call) : call;
+            if (effect.needsEntry() && !enterTransaction(scope)) {
                 return executeAlone(scope, statement, work);
             }
             Object result = work.run();

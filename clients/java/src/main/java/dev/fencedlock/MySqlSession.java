@@ -5,22 +5,29 @@ import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
 import java.util.Collections;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.regex.Pattern;
 
 /**
  * Makes the claim and a refusal last as long as the transaction of a borrowed connection. In MySQL the claim outlives the transaction, and a refusal
  * undoes only the statement.
  */
 final class MySqlSession implements Session {
+    /** The start of a claim that MySQL's guard has issued for a key. */
+    private static final Pattern OF_KEY = Pattern.compile("[^=]+=[0-9]+@[0-9]+(-.*)?");
+
     private final Connection connection;
     private final MySqlEntry entry;
     private volatile boolean mayHaveClaim;
     private volatile Set<String> lastClaims = Collections.emptySet();
     /** Null until a checked claim needs it. */
     private Boolean hasEnter;
+    /** The claims from elsewhere that {@link #examine} has accepted. */
+    private final Set<String> examined = new HashSet<>();
     /** These two describe the open transaction. */
     private Set<String> markedClaims = Collections.emptySet();
     private volatile LostOwnershipException refusal;
@@ -36,7 +43,8 @@ final class MySqlSession implements Session {
     }
 
     @Override
-    public Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
+    public Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Pipeline pipeline, Transactions.Work<Object> call)
+            throws SQLException {
         return setClaimUnlessChecked(scope) ? call.run() : entry.execute(scope, sql, statement, call);
     }
 
@@ -143,6 +151,13 @@ final class MySqlSession implements Session {
     private boolean setClaimUnlessChecked(Scope scope) throws SQLException {
         throwIfAborted();
         lastClaims = scope.claims;
+        for (Hold hold : scope.holds) {
+            if (hold.target == null && !examined.contains(hold.claim)) {
+                examine(hold, scope);
+                examined.add(hold.claim);
+            }
+        }
+
         boolean isChecked = scope.hasCheckedClaim();
         if (isChecked && isGuarded()) {
             mayHaveClaim = true;
@@ -156,9 +171,43 @@ final class MySqlSession implements Session {
         return true;
     }
 
+    /** {@code enter} skips a claim that has lost its suffix, and one of a lock that it does not know. */
+    private void examine(Hold hold, Scope scope) throws SQLException {
+        boolean isChecked = Claims.isChecked(hold.claim);
+        boolean isOfKey = OF_KEY.matcher(hold.claim).matches();
+        if (hold.isForwarded && (isChecked || isOfKey) && !hasGuard(hold, scope)) {
+            throw Guard.missing(hold.lock, null);
+        }
+
+        if (!isChecked && (isOfKey || hold.isForwarded) && checksTransactions(hold.lock, scope)) {
+            throw new SQLException("transaction refused: it is not from the owner of lock " + hold.lock + ", because its claim is incomplete",
+                Postgres.NOT_OWNER);
+        }
+    }
+
+    private boolean hasGuard(Hold hold, Scope scope) throws SQLException {
+        try {
+            return !"unknown".equals(Guard.value(connection, MySql.CLAIM_STATE, 0, hold.lock, hold.lock + "=mode"));
+        } catch (SQLException error) {
+            // Inside a transaction, only a guard that enforces checked transactions can answer.
+            return !MySql.isRoutineMissing(error) && (!Claims.isChecked(hold.claim) || checksTransactions(hold.lock, scope));
+        }
+    }
+
+    /** The question begins a transaction and replaces the session's claim, so the claims are marked as fresh before it. */
+    private boolean checksTransactions(String lock, Scope scope) throws SQLException {
+        entry.forget();
+        setClaim(scope.claims);
+        return MySql.checksTransactions(connection, lock);
+    }
+
     private boolean isGuarded() throws SQLException {
         if (hasEnter == null) {
-            hasEnter = CheckingDatabases.contains(connection, () -> MySql.tryEnter(connection, Collections.emptySet()));
+            hasEnter = KnownGuards.contains(connection, "", () -> MySql.tryEnter(connection, Collections.emptySet()));
+        }
+        if (!hasEnter) {
+            Log.warnOnce("a hold uses a database in which its user cannot call fencedlock.enter, so those statements are not checked. "
+                + "If it has the lock's guard, grant that user EXECUTE on fencedlock.*");
         }
         return hasEnter;
     }

@@ -7,20 +7,27 @@ import java.util.regex.Pattern;
 final class MySqlText {
     enum Effect {
         NONE,
-        /** A procedure or a prepared statement, which the library cannot see into. */
+        /** A prepared statement, JDBC's call of a function, or UNLOCK TABLES. */
         MAY_END,
+        CALLS,
         /** It writes nothing, and must come before the transaction's first statement. */
         CONFIGURES,
         COMMITS,
         /** The transaction, or a part that may include the check. */
         ROLLS_BACK,
         /** It ends the transaction, and does its work outside it. */
-        ESCAPES
+        ESCAPES;
+
+        /** True if it works inside the transaction, or at least begins to. */
+        boolean needsEntry() {
+            return compareTo(CALLS) <= 0;
+        }
     }
 
     /** MariaDB accepts this before any statement. */
     private static final Pattern SETTINGS = pattern("set\\s+statement\\b.*?\\bfor\\b");
-    private static final Pattern MAY_END = pattern("(\\{\\s*(\\?\\s*=\\s*)?)?(call|execute|unlock)\\b");
+    private static final Pattern MAY_END = pattern("(\\{\\s*\\?\\s*=\\s*call|execute|unlock)\\b");
+    private static final Pattern CALLS = pattern("(\\{\\s*)?call\\b");
     private static final Pattern CONFIGURES = pattern("set\\s+((session|local|global)\\s+)?transaction\\b");
     private static final Pattern COMMITS = pattern("commit\\b");
     private static final Pattern ROLLS_BACK = pattern("rollback\\b");
@@ -54,7 +61,7 @@ final class MySqlText {
                 effect = own.compareTo(effect) > 0 ? own : effect;
             }
         }
-        return count > 1 && effect.compareTo(Effect.MAY_END) > 0 ? Effect.ESCAPES : effect;
+        return count > 1 && !effect.needsEntry() ? Effect.ESCAPES : effect;
     }
 
     private static Effect effectOfOne(String code) {
@@ -73,6 +80,9 @@ final class MySqlText {
         }
         if (CONFIGURES.matcher(code).lookingAt()) {
             return Effect.CONFIGURES;
+        }
+        if (CALLS.matcher(code).lookingAt()) {
+            return Effect.CALLS;
         }
         return MAY_END.matcher(code).lookingAt() ? Effect.MAY_END : Effect.NONE;
     }

@@ -1,11 +1,11 @@
 package dev.fencedlock;
 
-/** With {@link Fences#requireCheck}: a hold ended in which no statement was checked. The lock has been released. */
+/** With {@link Fences#requireCheck}: a hold ended in which no statement was checked, or its guard was removed. The lock has been released. */
 public final class NothingCheckedException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    NothingCheckedException(String name) {
-        super(message(name));
+    NothingCheckedException(String message) {
+        super(message);
     }
 
     static String message(String name) {

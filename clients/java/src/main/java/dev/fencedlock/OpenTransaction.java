@@ -1,5 +1,6 @@
 package dev.fencedlock;
 
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
@@ -14,44 +15,45 @@ import java.util.stream.Collectors;
 /** The claims that a transaction keeps until it ends, whichever thread sends its next statement. */
 final class OpenTransaction {
     private static final class Kept {
-        /** Null for a claim that was obtained elsewhere. */
         final Hold hold;
         final Object context;
-        final boolean beganTransaction;
+        /** True if every statement carries the claim. */
+        boolean isBinding;
         boolean wasSent;
         /** True if the transaction has read under the claim without a check. Its first write or its commit checks it. */
         boolean wasRead;
         /** True if an ORM may still flush changes from the hold into the transaction. */
         boolean hasChanges;
 
-        Kept(Hold hold, Object context, boolean beganTransaction) {
+        Kept(Hold hold, Object context) {
             this.hold = hold;
             this.context = context;
-            this.beganTransaction = beganTransaction;
         }
 
         /** True if the rest of the transaction is none of the hold's work. */
         boolean isOver() {
-            return !wasSent && hold != null && hold.hasEndedCleanly() && !hasChanges;
+            return !wasSent && hold.hasReleasedTransactions() && !hasChanges;
         }
     }
 
     private final Map<String, Kept> claims = new LinkedHashMap<>();
-    private final Set<Hold> usedHolds = new HashSet<>();
     /** The holds under which rows were added to a batch. */
     private final Set<Hold> batchedHolds = new HashSet<>();
+    /** True if it has run a statement in a hold, which with fencing off has no claim. */
+    private boolean hasSeenHold;
     private boolean isMixed;
     /** Null before its first statement. */
     private Set<String> firstClaims;
 
-    /** The transaction begins inside these fences, so all its statements carry their claims. */
-    synchronized void begin(Scope scope) {
-        keep(scope, true);
+    /** All further statements carry these claims, as in a transaction that begins inside their fences. */
+    synchronized void bind(Scope scope) {
+        keep(scope);
+        scope.claims.forEach(claim -> claims.get(claim).isBinding = true);
     }
 
     /** The transaction has sent nothing inside these fences, but an ORM may still flush their work. Its writes carry their claims. */
     synchronized void surround(Scope scope) {
-        keep(scope, false);
+        keep(scope);
     }
 
     /** An ORM may have changes from these holds, so the transaction keeps their claims even after a clean end. */
@@ -60,7 +62,6 @@ final class OpenTransaction {
     }
 
     synchronized void addToBatch(Set<Hold> holds) {
-        involve(holds);
         batchedHolds.addAll(holds);
     }
 
@@ -76,14 +77,13 @@ final class OpenTransaction {
     /** True if it has not written under a claim, and the check of each claim can wait. */
     synchronized boolean defersRead(Scope own) {
         removeIf(Kept::isOver);
-        return own.defersReads() && claims.values().stream().allMatch(kept -> !kept.wasSent && kept.hold != null && kept.hold.defersReads);
+        return own.defersReads() && claims.values().stream().allMatch(kept -> !kept.wasSent && kept.hold.defersReads);
     }
 
     /** Records a read that is not checked yet, and returns its claims. */
     synchronized Scope read(Scope own) {
-        involve(own.holds);
-        keep(own, false);
-        claims.forEach((claim, kept) -> kept.wasRead |= kept.beganTransaction || own.claims.contains(claim));
+        keep(own);
+        claims.forEach((claim, kept) -> kept.wasRead |= kept.isBinding || own.claims.contains(claim));
 
         Scope scope = scopeOf(kept -> kept.wasRead);
         if (firstClaims == null) {
@@ -99,44 +99,29 @@ final class OpenTransaction {
     }
 
     private Scope scopeOf(Predicate<Kept> isIncluded) {
-        Scope scope = new Scope(null, new LinkedHashSet<>(), new LinkedHashSet<>());
-        claims.forEach((claim, kept) -> {
-            if (isIncluded.test(kept)) {
-                scope.claims.add(claim);
-                if (kept.hold != null) {
-                    scope.holds.add(kept.hold);
-                }
-            }
-        });
-        return scope;
-    }
-
-    /** The transaction has work of these holds, so it must learn if their locks have expired. */
-    private void involve(Set<Hold> holds) {
-        usedHolds.addAll(holds);
-        holds.forEach(hold -> hold.openTransactions.add(this));
+        return new Scope(null, claims.values().stream().filter(isIncluded).map(kept -> kept.hold).collect(Collectors.toList()));
     }
 
     /** Returns the claims of the next statement, unless that is a {@link #read}. */
     synchronized Scope use(Scope own, BooleanSupplier isWrite) {
         removeIf(Kept::isOver);
-        involve(own.holds);
+        hasSeenHold |= !own.isEmpty();
         Set<String> earlier = sentClaims();
-        keep(own, false);
+        keep(own);
         boolean addsUnsent = claims.entrySet().stream().anyMatch(entry -> !entry.getValue().wasSent && !own.claims.contains(entry.getKey()))
             && isWrite.getAsBoolean();
-        Scope scope = new Scope(own.context, new LinkedHashSet<>(own.claims), new LinkedHashSet<>(own.holds));
+
+        List<Hold> holds = new ArrayList<>(own.holds);
         claims.forEach((claim, kept) -> {
             // A thread that goes on to another hold has finished the work of its earlier one. A checked claim must still keep its key locked.
             boolean isFinished = own.context != null && own.context == kept.context && !(kept.wasSent && Claims.isChecked(claim));
-            if (own.claims.contains(claim) || kept.beganTransaction || kept.wasRead || !isFinished && (kept.wasSent || addsUnsent)) {
+            if (own.claims.contains(claim) || kept.isBinding || kept.wasRead || !isFinished && (kept.wasSent || addsUnsent)) {
                 kept.wasSent = true;
-                scope.claims.add(claim);
-                if (kept.hold != null) {
-                    scope.holds.add(kept.hold);
-                }
+                holds.add(kept.hold);
             }
         });
+
+        Scope scope = new Scope(own.context, holds);
         isMixed |= !earlier.isEmpty() && !earlier.equals(scope.claims);
         if (firstClaims == null) {
             firstClaims = scope.claims;
@@ -161,7 +146,7 @@ final class OpenTransaction {
     }
 
     synchronized List<Hold> sentHolds() {
-        return claims.values().stream().filter(kept -> kept.wasSent && kept.hold != null).map(kept -> kept.hold).collect(Collectors.toList());
+        return claims.values().stream().filter(kept -> kept.wasSent && kept.hold.target != null).map(kept -> kept.hold).collect(Collectors.toList());
     }
 
     synchronized boolean hasClaims() {
@@ -169,29 +154,25 @@ final class OpenTransaction {
     }
 
     synchronized boolean isUsed() {
-        return !(usedHolds.isEmpty() && claims.isEmpty());
+        return hasSeenHold || !batchedHolds.isEmpty() || !claims.isEmpty();
     }
 
     synchronized void end() {
-        usedHolds.forEach(hold -> hold.openTransactions.remove(this));
-        usedHolds.clear();
+        hasSeenHold = false;
         batchedHolds.clear();
-        claims.values().forEach(this::forget);
+        claims.values().forEach(kept -> kept.hold.stopKeepingFor(this));
         claims.clear();
         isMixed = false;
         firstClaims = null;
     }
 
-    private void keep(Scope scope, boolean beganTransaction) {
+    private void keep(Scope scope) {
         // The take of a later hold has outdated an earlier claim of its key, under which nothing was sent.
         removeIf(kept -> !kept.wasSent && !kept.wasRead && isReplaced(kept, scope));
-        for (String claim : scope.claims) {
-            if (!claims.containsKey(claim)) {
-                Hold hold = scope.holdOf(claim);
-                claims.put(claim, new Kept(hold, scope.context, beganTransaction));
-                if (hold != null) {
-                    hold.keepFor(this);
-                }
+        for (Hold hold : scope.holds) {
+            if (!hold.claim.isEmpty() && !claims.containsKey(hold.claim)) {
+                claims.put(hold.claim, new Kept(hold, scope.context));
+                hold.keepFor(this);
             }
         }
     }
@@ -201,19 +182,13 @@ final class OpenTransaction {
             Kept kept = each.next();
             if (condition.test(kept)) {
                 each.remove();
-                forget(kept);
+                kept.hold.stopKeepingFor(this);
             }
         }
     }
 
     private static boolean isReplaced(Kept kept, Scope scope) {
-        return kept.hold != null && kept.context == scope.context && !scope.holds.contains(kept.hold)
-            && scope.holds.stream().anyMatch(hold -> hold.target.equals(kept.hold.target));
-    }
-
-    private void forget(Kept kept) {
-        if (kept.hold != null) {
-            kept.hold.stopKeepingFor(this);
-        }
+        return kept.hold.target != null && kept.context == scope.context && !scope.holds.contains(kept.hold)
+            && scope.holds.stream().anyMatch(hold -> kept.hold.target.equals(hold.target));
     }
 }

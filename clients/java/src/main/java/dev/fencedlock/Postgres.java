@@ -3,33 +3,29 @@ package dev.fencedlock;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.List;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /** Everything that is specific to PostgreSQL: statements, SQLSTATEs, and the statements that cannot carry a claim. */
 final class Postgres {
     static final String READ_COMMITTED = "set transaction isolation level read committed";
-    static final String TICKET = "select fencedlock.ticket(?)";
-    static final String TAKE_CHECKED = "select fencedlock.take_checked(?, ?::bigint, ?)";
-    /** Returns null if another take has one of the named locks. */
-    static final String TAKE_UNLESS_CROSSED = "select (select fencedlock.take_checked(?, ?::bigint, ?) "
-        + "where (select bool_and(pg_try_advisory_xact_lock(hashtextextended(pair, 0))) from unnest(string_to_array(?, ',')) pair))";
-    static final String EXTEND_KEY = "select fencedlock.extend_key(?, ?)";
-    /** A guard that does not know the setting extends the key instead. */
-    static final String CLAIM_STATE = "with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), "
-        + "answered as (select fencedlock.extend_key(?, ?) from asked) select current_setting('fencedlock.claim_state') from answered";
-    static final String FLOOR = "select fencedlock.floor(?)";
-    static final String TAKE = "select fencedlock.take(?, ?::bigint, ?::bigint, ?)";
     /** True if a take would wait for a transaction that has this claim. */
     static final String IS_KEY_LOCKED = "select exists (select from pg_catalog.pg_locks where locktype = 'advisory' and mode = 'ShareLock' and granted "
         + "and objsubid = 1 and (classid::bigint << 32 | objid::bigint) = pg_catalog.hashtextextended(?, 0))::text";
     /** Follows {@link #addClaim}. */
     static final String ENTER_ADDED = perform("fencedlock.enter(pg_catalog.current_setting('fencedlock.claim'))");
-    /** It needs no privilege, and cannot fail the transaction. */
-    static final String HAS_ENTER = "select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace "
-        + "where n.nspname = 'fencedlock' and p.proname = 'enter'";
+    /** These two return "true" or "false". They need no privilege, and cannot fail the transaction. */
+    static final String HAS_FUNCTION = "select exists (select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace "
+        + "where n.nspname = 'fencedlock' and p.proname = ?::name)::text";
+    static final String HAS_TRIGGERS = "select exists (select from pg_catalog.pg_proc g "
+        + "join pg_catalog.pg_namespace n on n.oid = g.pronamespace and n.nspname = 'fencedlock' "
+        + "left join pg_catalog.pg_proc j on j.pronamespace = n.oid and j.proname = (left(g.proname, -5) || 'judge')::name "
+        + "where exists (select from pg_catalog.pg_trigger t where t.tgfoid = g.oid and t.tgenabled <> 'D') "
+        + "and strpos(concat(g.prosrc, j.prosrc), quote_literal(?::text || '=')) > 0)::text";
 
     static final String NOT_OWNER = "FL002";
     static final String FENCE_MOVED = "FL004";
@@ -45,7 +41,8 @@ final class Postgres {
     /** The END of such a function's body looks like a statement. */
     private static final Pattern ATOMIC_BODY = Pattern.compile("(?is)\\bbegin\\s+atomic\\s++(.*?;\\s*+)??end\\b");
     private static final Pattern MAINTENANCE =
-        Pattern.compile("(?i)" + BLANK + "(vacuum|reindex|(create|drop)\\s+(unique\\s+)?index)\\b[^;]*;?\\s*");
+        Pattern.compile("(?i)" + BLANK + "(vacuum|reindex|(create|drop)\\s+(unique\\s+)?index"
+            + "|alter\\s+table\\b[^;]*\\bdetach\\s+partition\\b[^;]*\\bconcurrently)\\b[^;]*;?\\s*");
     private static final Pattern NO_QUERY = Pattern.compile("(?i)\\s*+(set|show|lock|commit|end|rollback|abort)\\b[^;]*+[\\s;]*+");
     private static final Pattern MAY_END = Pattern.compile("(?i)(^|;)\\s*+(commit|end|rollback|abort|prepare\\s+transaction)\\b");
     private static final Pattern SPECIAL = Pattern.compile("[^A-Za-z0-9_./=@-]");
@@ -57,24 +54,51 @@ final class Postgres {
         return "set local fencedlock.claim = " + literal(claims);
     }
 
-    static String enter(Set<String> claims) {
-        return "select fencedlock.enter(" + literal(claims) + ")";
+    static String ticket(String lock) {
+        return "select " + function(lock, "ticket") + "()";
     }
 
-    /** The function that {@link #enter} calls for the claims of this lock. */
-    static String enterFunctionOf(String lock) {
-        return "fencedlock.\"lock:" + Sha256.hex(lock).substring(0, 16) + ":enter\"";
+    /** Its parameters are the key, the ticket, whether the lock waits, and the pairs. */
+    static String beginHold(String lock, boolean mayBlock) {
+        return "select " + function(lock, "begin_hold") + "(?::text, ?::bigint, ?::boolean, " + mayBlock + ", ?::text)";
     }
 
-    /** Its second column tells whether the database has that function. */
-    static String enterAndFind(Set<String> claims, String function) {
-        return enter(claims) + ", pg_catalog.to_regprocedure('" + function + "(text,boolean)') is not null";
+    static String endHold(String lock) {
+        return "select " + function(lock, "end_hold") + "(?::text, ?::boolean)";
     }
 
-    /** For one checked claim. The lock's function does not set it. */
-    static String enterDirectly(Set<String> claims, String function) {
-        String claim = literal(claims);
-        return "select pg_catalog.set_config('fencedlock.claim', " + claim + ", true), " + function + "(" + claim + "::text, false)";
+    static String extendKey(String lock) {
+        return "select fencedlock.extend_key(" + literal(lock) + ", ?)";
+    }
+
+    static String claimState(String lock) {
+        return "with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (" + extendKey(lock) + " from asked) "
+            + "select current_setting('fencedlock.claim_state') from answered";
+    }
+
+    static String floor(String lock) {
+        return "select fencedlock.floor(" + literal(lock) + ")";
+    }
+
+    static String take(String lock) {
+        return "select fencedlock.take(" + literal(lock) + ", ?::bigint, ?::bigint, ?)";
+    }
+
+    /** Sets the claims, and puts those of {@code guarded} to their locks' own functions. {@code quote} turns a value into SQL. */
+    static String enter(Set<String> claims, Collection<Hold> guarded, UnaryOperator<String> quote) {
+        StringBuilder sql = new StringBuilder("select pg_catalog.set_config('fencedlock.claim', " + quote.apply(String.join("\n", claims)) + ", true)");
+        for (Hold hold : guarded) {
+            sql.append(", ").append(function(hold.lock, "enter")).append('(').append(quote.apply(hold.claim)).append(", false)");
+        }
+        return sql.toString();
+    }
+
+    static String functionName(String lock, String operation) {
+        return "lock:" + Hex.ofSha256(lock).substring(0, 16) + ":" + operation;
+    }
+
+    private static String function(String lock, String operation) {
+        return "fencedlock.\"" + functionName(lock, operation) + '"';
     }
 
     /** False for one statement that writes no rows and takes no snapshot. {@link #enter} takes one, after which SET TRANSACTION would fail. */
@@ -105,8 +129,12 @@ final class Postgres {
     }
 
     private static String literal(Set<String> claims) {
+        return literal(String.join("\n", claims));
+    }
+
+    static String literal(String text) {
         StringBuffer escaped = new StringBuffer();
-        Matcher special = SPECIAL.matcher(String.join("\n", claims));
+        Matcher special = SPECIAL.matcher(text);
         while (special.find()) {
             special.appendReplacement(escaped, String.format("\\\\U%08x", special.group().codePointAt(0)));
         }

@@ -4,6 +4,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Set;
@@ -11,10 +12,8 @@ import java.util.Set;
 /** Sets or checks the claim for the transaction. In autocommit mode a statement gets one, because a claim on the session would reach the next borrower. */
 final class PostgresSession implements Session {
     private final Connection connection;
-    /** The claims whose keys the open transaction has locked. */
+    /** The claims that the open transaction has set, and put to their guards. */
     private Set<String> entered = Collections.emptySet();
-    /** Null until a checked claim needs it. */
-    private Boolean hasEnter;
 
     PostgresSession(Connection connection) {
         this.connection = connection;
@@ -28,29 +27,34 @@ final class PostgresSession implements Session {
     }
 
     @Override
-    public Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
+    public Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Pipeline pipeline, Transactions.Work<Object> call)
+            throws SQLException {
         if (scope.claims.isEmpty()) {
             return call.run();
         }
+
+        // A batch must not end its transaction in the middle either.
+        String text = String.join("\n;", sql);
         boolean isAutoCommit = connection.getAutoCommit();
-        if (scope.hasCheckedClaim()) {
-            // A batch must not end its transaction in the middle either.
-            String text = String.join("\n;", sql);
-            if ((isInFence || isAutoCommit || !SqlText.endsTransaction(text)) && !Postgres.needsClaim(text)) {
-                return call.run();
-            }
-            return executeChecked(scope, SqlText.code(text), statement, call);
-        }
         // After its holds, SQL text may end the transaction.
-        if ((isInFence || isAutoCommit) && !needsClaim(sql)) {
+        boolean mayEnd = !isInFence && !isAutoCommit && (!scope.hasCheckedClaim() || SqlText.endsTransaction(text));
+        if (!mayEnd && !Postgres.needsClaim(text)) {
             return call.run();
         }
-        Transactions.Work<Object> claimed = () -> {
-            setClaim(scope.claims);
-            scope.markChecked();
-            return call.run();
-        };
-        return isAutoCommit ? Transactions.around(connection, statement, claimed) : claimed.run();
+
+        String code = SqlText.code(text);
+        if (!isAutoCommit) {
+            return executeInTransaction(scope, code, call);
+        }
+        try {
+            if (pipeline != null && pipeline.canSend(code)) {
+                List<Hold> guarded = guardedHolds(scope);
+                return entering(guarded, () -> pipeline.send(connection, quote -> Postgres.enter(scope.claims, guarded, quote), text));
+            }
+            return Transactions.around(connection, statement, () -> executeInTransaction(scope, code, call));
+        } finally {
+            endTransaction();
+        }
     }
 
     @Override
@@ -62,7 +66,7 @@ final class PostgresSession implements Session {
     public Object read(Scope scope, String sql, Transactions.Work<Object> call) throws SQLException {
         // Looking for the function takes the snapshot, which SET TRANSACTION must precede.
         if (Postgres.needsEntry(SqlText.code(sql))) {
-            unlessFailed(() -> markIfGuarded(scope));
+            unlessFailed(() -> guardedHolds(scope));
         }
         return call.run();
     }
@@ -80,12 +84,7 @@ final class PostgresSession implements Session {
         if (connection.getAutoCommit()) {
             throw new SQLNonTransientException("the unwrapped driver would write without the claim: call setAutoCommit(false) first");
         }
-        if (scope.hasCheckedClaim()) {
-            enter(scope);
-        } else {
-            setClaim(scope.claims);
-            scope.markChecked();
-        }
+        enter(scope);
     }
 
     @Override
@@ -107,20 +106,17 @@ final class PostgresSession implements Session {
         }
     }
 
-    private Object executeChecked(Scope scope, String code, Statement statement, Transactions.Work<Object> call) throws SQLException {
-        boolean isAutoCommit = connection.getAutoCommit();
-        Transactions.Work<Object> checked = () -> {
+    private Object executeInTransaction(Scope scope, String code, Transactions.Work<Object> call) throws SQLException {
+        boolean staysEntered = false;
+        try {
             if (Postgres.needsEntry(code)) {
                 enter(scope);
             } else if (!entered.equals(scope.claims)) {
                 setClaim(scope.claims);
             }
-            return call.run();
-        };
-        boolean staysEntered = false;
-        try {
-            Object result = isAutoCommit ? Transactions.around(connection, statement, checked) : checked.run();
-            staysEntered = !isAutoCommit && !Postgres.mayEndEntry(code);
+
+            Object result = call.run();
+            staysEntered = !Postgres.mayEndEntry(code);
             return result;
         } finally {
             if (!staysEntered) {
@@ -134,52 +130,59 @@ final class PostgresSession implements Session {
             return;
         }
         unlessFailed(() -> {
-            // A refusal is a check too.
-            if (markIfGuarded(scope)) {
-                LockFunctions.enter(connection, scope.claims);
-            } else {
-                Transactions.execute(connection, Postgres.setClaim(scope.claims));
-            }
+            List<Hold> guarded = guardedHolds(scope);
+            String sql = guarded.isEmpty() ? Postgres.setClaim(scope.claims) : Postgres.enter(scope.claims, guarded, Postgres::literal);
+            entering(guarded, () -> Transactions.execute(connection, sql));
             entered = scope.claims;
             return null;
         });
     }
 
-    /** Records that the holds are checked, and returns true, unless this database has no guard. */
-    private boolean markIfGuarded(Scope scope) throws SQLException {
-        if (hasEnter == null) {
-            hasEnter = CheckingDatabases.contains(connection, this::findEnter);
-        }
-        if (hasEnter) {
-            scope.markChecked();
-        }
-        return hasEnter;
-    }
-
-    private boolean findEnter() throws SQLException {
-        try (Statement statement = connection.createStatement()) {
-            return statement.executeQuery(Postgres.HAS_ENTER).next();
+    /** After a guard was purged, only one transaction fails. */
+    private Object entering(List<Hold> guarded, Transactions.Work<Object> work) throws SQLException {
+        try {
+            return work.run();
+        } catch (SQLException error) {
+            if (Postgres.NO_GUARD.contains(error.getSQLState())) {
+                for (Hold hold : guarded) {
+                    KnownGuards.remove(connection, hold.lock);
+                }
+            }
+            throw error;
         }
     }
 
-    private static boolean needsClaim(List<String> statements) throws SQLException {
-        if (statements.size() > 1) {
-            // A batch must not end its transaction in the middle either.
-            Postgres.needsClaim(String.join("\n;", statements));
+    /** Returns the holds whose claims a function of this database must check, and records which are checked. A refusal is a check too. */
+    private List<Hold> guardedHolds(Scope scope) throws SQLException {
+        List<Hold> guarded = new ArrayList<>();
+        for (Hold hold : scope.holds) {
+            boolean isChecked = Claims.isChecked(hold.claim);
+            // A claim from elsewhere may have lost its suffix.
+            if ((isChecked || hold.target == null) && hasEnter(hold.lock)) {
+                guarded.add(hold);
+            } else if (hold.isForwarded && (isChecked || !ask(Postgres.HAS_TRIGGERS, hold.lock))) {
+                throw Guard.missing(hold.lock, null);
+            } else if (isChecked) {
+                Log.warnOnce("a hold of " + hold.lock + " uses a database that has no guard for it, so those statements are not checked");
+                continue;
+            }
+            hold.markChecked();
         }
-        boolean needsClaim = false;
-        for (String sql : statements) {
-            needsClaim |= Postgres.needsClaim(sql);
-        }
-        return needsClaim;
+        return guarded;
     }
 
-    /** Repeated for each statement, because a rollback to a savepoint can undo it. */
+    private boolean hasEnter(String lock) throws SQLException {
+        return KnownGuards.contains(connection, lock, () -> ask(Postgres.HAS_FUNCTION, Postgres.functionName(lock, "enter")));
+    }
+
+    private boolean ask(String sql, String parameter) throws SQLException {
+        return Boolean.parseBoolean(Guard.value(connection, sql, 0, parameter));
+    }
+
+    /** The next statement enters again. */
     private void setClaim(Set<String> claims) throws SQLException {
-        unlessFailed(() -> {
-            Transactions.execute(connection, Postgres.setClaim(claims));
-            return null;
-        });
+        endTransaction();
+        unlessFailed(() -> Transactions.execute(connection, Postgres.setClaim(claims)));
     }
 
     private static void unlessFailed(Transactions.Work<?> work) throws SQLException {

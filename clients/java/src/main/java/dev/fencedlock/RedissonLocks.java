@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.redisson.api.RLock;
 
-/** Adapts Redisson's locks for {@link Fences#hold}. */
+/** Adapts Redisson's locks for {@link Fences#hold}. It rejects a read lock. */
 public final class RedissonLocks {
     /** The lease that asks Redisson's watchdog to renew a lock. */
     private static final Duration RENEWED = Duration.ofMillis(-1);
@@ -32,6 +32,7 @@ public final class RedissonLocks {
         private final Duration lease;
 
         Adapter(RLock lock, Duration timeout, Duration lease) {
+            JdkLocks.rejectShared(lock);
             this.lock = lock;
             this.timeout = timeout;
             this.lease = lease;
@@ -44,6 +45,11 @@ public final class RedissonLocks {
             }
             lock.lockInterruptibly();
             return true;
+        }
+
+        @Override
+        public boolean waits() {
+            return timeout == null || timeout.toMillis() > 0;
         }
 
         @Override

@@ -15,7 +15,13 @@ interface Session {
      *
      * @param isInFence false if the claims come only from the transaction
      */
-    default Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
+    default Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Pipeline pipeline, Transactions.Work<Object> call)
+            throws SQLException {
+        for (Hold hold : scope.holds) {
+            if (hold.isForwarded) {
+                throw Guard.missing(hold.lock, null);
+            }
+        }
         return call.run();
     }
 

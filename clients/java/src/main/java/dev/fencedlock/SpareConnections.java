@@ -4,8 +4,6 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.Optional;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 
@@ -13,7 +11,6 @@ import java.util.function.Predicate;
 final class SpareConnections {
     /** The shortest idleTimeout that HikariCP accepts. */
     private static final long MAX_IDLE_NANOS = TimeUnit.SECONDS.toNanos(10);
-    private static final ScheduledExecutorService SWEEPER = TimeLimit.newTimer();
 
     /** One connection, with the pool whose settings it has. */
     static final class Spare {
@@ -31,32 +28,25 @@ final class SpareConnections {
             long now = System.nanoTime();
             return now - usedAt > MAX_IDLE_NANOS || !pool.wouldKeep(TimeUnit.NANOSECONDS.toMillis(now - openedAt));
         }
-
-        private boolean isUsable() {
-            return !hasExpired() && pool.isValid(connection);
-        }
-
-        private void close() {
-            try {
-                connection.close();
-            } catch (SQLException | RuntimeException broken) {
-                // Its work is committed or has failed already.
-            }
-        }
     }
 
     /** The most recently used is first, so that surplus ones expire. */
     private final Deque<Spare> idle = new ArrayDeque<>();
     private boolean isSweepScheduled;
 
-    /** Empty if no working connection of that pool is idle. */
-    Optional<Spare> borrow(Hikari pool) {
-        for (Spare spare; (spare = removeFirst(other -> other.pool.isSamePool(pool))) != null; spare.close()) {
-            if (spare.isUsable()) {
-                return Optional.of(spare);
-            }
+    /** Null if no connection of that pool is idle. The server may have closed it. */
+    Spare borrow(Hikari pool) {
+        return removeFirst(spare -> spare.pool.isSamePool(pool) && !spare.hasExpired());
+    }
+
+    /** Closes the connection unless the server answers on it. */
+    static boolean isAlive(Spare spare, TimeLimit limit) {
+        try {
+            return limit.forAnswer(spare.connection, () -> Transactions.execute(spare.connection, "select 1"));
+        } catch (SQLException broken) {
+            closeQuietly(spare.connection);
+            return false;
         }
-        return Optional.empty();
     }
 
     /** Keeps the connection, unless an error has left it in an unknown state. */
@@ -65,7 +55,7 @@ final class SpareConnections {
         try {
             result = use.on(JdbcProxy.withoutProxy(spare.connection));
         } catch (SQLException | RuntimeException | Error failure) {
-            spare.close();
+            closeQuietly(spare.connection);
             throw failure;
         }
         keep(spare);
@@ -76,6 +66,17 @@ final class SpareConnections {
         close(spare -> true);
     }
 
+    /** Accepts null. */
+    static void closeQuietly(Connection connection) {
+        try {
+            if (connection != null) {
+                connection.close();
+            }
+        } catch (SQLException | RuntimeException broken) {
+            // Its work is committed or has failed already.
+        }
+    }
+
     private synchronized void keep(Spare spare) {
         spare.usedAt = System.nanoTime();
         idle.addFirst(spare);
@@ -84,7 +85,7 @@ final class SpareConnections {
 
     private synchronized void scheduleSweep() {
         if (!isSweepScheduled && !idle.isEmpty()) {
-            SWEEPER.schedule(this::sweep, 1, TimeUnit.SECONDS);
+            TimeLimit.TIMER.schedule(this::sweep, 1, TimeUnit.SECONDS);
             isSweepScheduled = true;
         }
     }
@@ -99,7 +100,7 @@ final class SpareConnections {
 
     private void close(Predicate<Spare> condition) {
         for (Spare spare; (spare = removeFirst(condition)) != null; ) {
-            spare.close();
+            closeQuietly(spare.connection);
         }
     }
 

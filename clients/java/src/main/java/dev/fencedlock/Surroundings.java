@@ -41,7 +41,7 @@ final class Surroundings {
         hasNewChanges = !changesAtStart.containsAll(changes);
 
         if (isIdle || hasNewChanges) {
-            connections.all().forEach(connection -> connection.surround(scope));
+            connections.all().forEach(connection -> connection.openTransaction().ifPresent(transaction -> transaction.surround(scope)));
         }
         boolean hasWorkOfHold = isIdle || hasNewChanges || key != null && !key.equals(managedAtStart);
         OpenTransaction transaction = key != null && hasWorkOfHold ? managed.track() : null;
@@ -52,6 +52,18 @@ final class Surroundings {
         if (hasChanges || scope.holds.stream().anyMatch(hold -> hold.isRetained)) {
             connections.all().forEach(connection -> connection.noteChanges(scope));
             Optional.ofNullable(key == null ? null : managed.find()).ifPresent(current -> current.noteChanges(scope.holds));
+        }
+    }
+
+    /** The hold may have been lost. Whatever its thread's open transactions still write may rest on its work, so all their statements carry the claim. */
+    void keepLostClaim() {
+        if (scope.claims.isEmpty()) {
+            return;
+        }
+
+        connections.all().forEach(connection -> connection.openTransaction().ifPresent(transaction -> transaction.bind(scope)));
+        if (thread == Thread.currentThread()) {
+            Optional.ofNullable(managed.track()).ifPresent(transaction -> transaction.bind(scope));
         }
     }
 

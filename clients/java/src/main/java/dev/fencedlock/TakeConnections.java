@@ -4,10 +4,10 @@ import dev.fencedlock.SpareConnections.Spare;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
-import java.sql.SQLTransientConnectionException;
 import java.util.Collections;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
+import java.util.regex.Pattern;
 import javax.sql.DataSource;
 
 /**
@@ -21,116 +21,107 @@ final class TakeConnections {
 
     static final String REMEDY = "pass another DataSource for the same database to Fences.takeWith, or set fencedlock.take-data-source in Spring Boot";
     private static final String IN_TRANSACTION = "25001";
+    /** The SQLSTATEs of a connection that is closed, or whose session the server has ended. */
+    private static final Pattern BROKEN = Pattern.compile("08...|57P0.");
     /** A burst of holds must not use up the server's connections. */
     private static final int MAX_OUTSIDE_POOL = 8;
-    /** How long a take may wait for the pool while its thread occupies a connection. Several pools wait forever by default. */
-    private static final int POOL_WAIT_SECONDS = 5;
 
     private final FencedDataSource application;
     /** Null unless the application has provided one. */
     private final DataSource dedicated;
-    private final boolean hasTimeLimit;
 
     TakeConnections(FencedDataSource application, DataSource dedicated) {
-        this(application, dedicated, true);
-    }
-
-    private TakeConnections(FencedDataSource application, DataSource dedicated, boolean hasTimeLimit) {
         this.application = application;
         this.dedicated = dedicated;
-        this.hasTimeLimit = hasTimeLimit;
-    }
-
-    /** Returns a copy that waits for a full pool as long as the pool's own settings allow. */
-    TakeConnections withoutTimeLimit() {
-        return new TakeConnections(application, dedicated, false);
     }
 
     /** The limit for one pool's connections outside it. */
-    static Semaphore newLimit() {
+    static Semaphore newQuota() {
         return new Semaphore(MAX_OUTSIDE_POOL, true);
     }
 
-    <T> T run(Use<T> use) throws SQLException {
+    /** Outside a transaction a call waits like the hold's own statements, because no other thread can be waiting for this one's connection. */
+    TimeLimit newLimit(String lock) {
+        return application.managed.key() != null || BorrowedConnections.ofThisThread().any() ? new TimeLimit(lock) : TimeLimit.NONE;
+    }
+
+    /** {@code isRepeatable} is true if the use may be repeated on another connection after a broken one. That saves the check of an idle connection. */
+    <T> T run(TimeLimit limit, boolean isRepeatable, Use<T> use) throws SQLException {
         if (dedicated != null) {
-            return runOn(dedicated.getConnection(), use);
+            return runOn(limit.forWait(dedicated::getConnection), use);
         }
         Optional<Hikari> hikari = ClassPath.HAS_HIKARI ? Hikari.behind(application.pool()) : Optional.empty();
         if (!hikari.isPresent()) {
-            return runInOtherPool(use);
+            return runInOtherPool(limit, use);
         }
-        Optional<Connection> idle = hikari.get().borrowIdle();
-        return idle.isPresent() ? runOn(idle.get(), use) : runOutside(hikari.get(), use);
+
+        Connection idle = hikari.get().borrowIdle(limit);
+        return idle != null ? runOn(idle, use) : runOutside(hikari.get(), limit, isRepeatable, use);
     }
 
-    private <T> T runOutside(Hikari hikari, Use<T> use) throws SQLException {
+    private <T> T runOutside(Hikari hikari, TimeLimit limit, boolean isRepeatable, Use<T> use) throws SQLException {
+        limit.forWait(this::acquireQuota);
         try {
-            application.connectionsOutsidePool.acquire();
-        } catch (InterruptedException error) {
-            Thread.currentThread().interrupt();
-            throw new SQLException("the thread was interrupted while it waited for a connection for a take", error);
-        }
-        try {
-            Optional<Spare> spare = application.spares.borrow(hikari);
-            if (!spare.isPresent()) {
-                spare = tryConnect(hikari);
+            for (Spare spare; (spare = application.spares.borrow(hikari)) != null; ) {
+                if (!isRepeatable && !SpareConnections.isAlive(spare, limit)) {
+                    continue;
+                }
+                try {
+                    return application.spares.run(spare, use);
+                } catch (SQLException error) {
+                    if (!isRepeatable || limit.hasExpired() || !BROKEN.matcher(String.valueOf(error.getSQLState())).matches()) {
+                        throw error;
+                    }
+                }
             }
-            if (spare.isPresent()) {
-                return application.spares.run(spare.get(), use);
+
+            Connection opened = tryConnect(hikari, limit);
+            if (opened != null) {
+                return application.spares.run(new Spare(hikari, opened), use);
             }
         } finally {
             application.connectionsOutsidePool.release();
         }
-        return runOn(borrow(), use);
+        return runOn(limit.forWait(application.pool()::getConnection), use);
     }
 
-    private static Optional<Spare> tryConnect(Hikari hikari) {
+    private Object acquireQuota() throws SQLException {
         try {
-            return Optional.of(new Spare(hikari, hikari.connect()));
+            application.connectionsOutsidePool.acquire();
+            return null;
+        } catch (InterruptedException error) {
+            throw TimeLimit.interrupted(error);
+        }
+    }
+
+    /** Null if the server refuses the connection. */
+    private static Connection tryConnect(Hikari hikari, TimeLimit limit) throws SQLException {
+        try {
+            return limit.forConnection(hikari::connect);
         } catch (SQLException error) {
+            if (limit.hasExpired() || Thread.currentThread().isInterrupted()) {
+                throw error;
+            }
             // The driver's message may contain the URL, with a password.
             Log.warnOnce("a take could not connect outside the full pool (SQLSTATE " + error.getSQLState() + "), and waits for the pool: "
                 + "allow the database user " + MAX_OUTSIDE_POOL + " more connections, or " + REMEDY);
-            return Optional.empty();
+            return null;
         }
     }
 
     /** The settings of other pools cannot be read completely, and a copy could lack those for TLS. */
-    private <T> T runInOtherPool(Use<T> use) throws SQLException {
+    private <T> T runInOtherPool(TimeLimit limit, Use<T> use) throws SQLException {
         boolean isManaged = application.managed.key() != null;
-        if (isInsideTransaction()) {
+        if (limit.isSet()) {
             Log.warnOnce("a hold inside a transaction takes a second connection from the application's DataSource. "
                 + "If that is a full pool, the hold fails: " + REMEDY);
         }
-        return runOn(borrow(), connection -> {
+        return runOn(limit.forWait(application.pool()::getConnection), connection -> {
             if (isManaged && Server.of(connection) != Server.OTHER) {
                 rejectEnlisted(connection);
             }
             return use.on(connection);
         });
-    }
-
-    private boolean isInsideTransaction() {
-        return application.managed.key() != null || BorrowedConnections.ofThisThread().any();
-    }
-
-    /** Outside a transaction it waits like the hold's own statements, because no other thread can be waiting for this one's connection. */
-    private Connection borrow() throws SQLException {
-        if (!hasTimeLimit || !isInsideTransaction()) {
-            return application.pool().getConnection();
-        }
-        TimeLimit limit = new TimeLimit(POOL_WAIT_SECONDS);
-        try {
-            return application.pool().getConnection();
-        } catch (SQLException | RuntimeException error) {
-            if (limit.end()) {
-                throw new SQLTransientConnectionException("a hold inside a transaction needs a second connection for its take, and the pool had none for "
-                    + POOL_WAIT_SECONDS + " s: " + REMEDY, error);
-            }
-            throw error;
-        } finally {
-            limit.end();
-        }
     }
 
     /** A JTA pool returns the connection of the caller's transaction. That cannot commit, and on MySQL it may report autocommit mode. */

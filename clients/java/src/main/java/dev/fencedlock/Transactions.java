@@ -12,10 +12,20 @@ final class Transactions {
 
     private Transactions() {}
 
-    static void execute(Connection connection, String sql) throws SQLException {
+    static boolean execute(Connection connection, String sql) throws SQLException {
         try (Statement statement = connection.createStatement()) {
-            statement.execute(sql);
+            return statement.execute(sql);
         }
+    }
+
+    /** Ends a failed transaction that SQL text has begun, of which the pool does not know. Returns the failure. */
+    static SQLException rollBackText(Connection connection, SQLException failure) {
+        try {
+            execute(connection, "rollback");
+        } catch (SQLException broken) {
+            failure.addSuppressed(broken);
+        }
+        return failure;
     }
 
     /** Gives a transaction to a statement in autocommit mode. */

@@ -27,7 +27,10 @@ final class UnfencedReview {
         if (effect == Effect.ESCAPES) {
             MustChange.report(MySql.endsCheck(), false);
         }
-        if (effect != Effect.NONE && effect != Effect.MAY_END || !seesTransactions || connection.getAutoCommit()) {
+        if (effect == Effect.CALLS && !holds.stream().allMatch(hold -> hold.allowsProcedures)) {
+            MustChange.report(MySql.callsProcedure(), false);
+        }
+        if (!effect.needsEntry() || !seesTransactions || connection.getAutoCommit()) {
             return;
         }
 

@@ -6,7 +6,9 @@ import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.core.PriorityOrdered;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
 import org.springframework.core.task.TaskDecorator;
+import org.springframework.core.task.support.TaskExecutorAdapter;
 import org.springframework.scheduling.TaskScheduler;
+import org.springframework.scheduling.concurrent.ConcurrentTaskExecutor;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 
 /** Lets the tasks of Spring's executors, such as those of {@code @Async} methods, inherit the holds in which they are submitted. */
@@ -21,16 +23,20 @@ final class ExecutorPostProcessor implements BeanPostProcessor, PriorityOrdered 
     @Override
     public Object postProcessBeforeInitialization(Object bean, String name) {
         if (bean instanceof ThreadPoolTaskExecutor executor) {
-            executor.setTaskDecorator(inheriting(executor));
+            executor.setTaskDecorator(inheriting(executor, "taskDecorator"));
         } else if (bean instanceof SimpleAsyncTaskExecutor executor && !(bean instanceof TaskScheduler)) {
-            executor.setTaskDecorator(inheriting(executor));
+            executor.setTaskDecorator(inheriting(executor, "taskDecorator"));
+        } else if (bean instanceof TaskExecutorAdapter executor) {
+            executor.setTaskDecorator(inheriting(executor, "taskDecorator"));
+        } else if (bean instanceof ConcurrentTaskExecutor executor && !(bean instanceof TaskScheduler)) {
+            executor.setTaskDecorator(inheriting(executor, "adaptedExecutor.taskDecorator"));
         }
         return bean;
     }
 
     /** Keeps the application's decorator, for which the executors have no getter. */
-    private static TaskDecorator inheriting(Object executor) {
-        var existing = (TaskDecorator) PropertyAccessorFactory.forDirectFieldAccess(executor).getPropertyValue("taskDecorator");
-        return task -> Fence.inheritIfHarmless(existing == null ? task : existing.decorate(task));
+    private static TaskDecorator inheriting(Object executor, String field) {
+        var existing = (TaskDecorator) PropertyAccessorFactory.forDirectFieldAccess(executor).getPropertyValue(field);
+        return task -> Fence.inherit(existing == null ? task : existing.decorate(task));
     }
 }

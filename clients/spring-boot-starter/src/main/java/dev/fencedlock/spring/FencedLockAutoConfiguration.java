@@ -59,6 +59,11 @@ public final class FencedLockAutoConfiguration {
         static ShedLockPostProcessor fencedLockShedLockPostProcessor(BeanFactory beans) {
             return new ShedLockPostProcessor(beans);
         }
+
+        @Bean
+        static ShedLockTaskPostProcessor fencedLockShedLockTaskPostProcessor() {
+            return new ShedLockTaskPostProcessor();
+        }
     }
 
     @Configuration(proxyBeanMethods = false)

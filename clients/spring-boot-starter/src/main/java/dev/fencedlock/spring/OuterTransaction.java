@@ -8,7 +8,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 final class OuterTransaction {
     private OuterTransaction() {}
 
-    /** Keeps the fence's claim on this thread until its transaction, if it has one, has ended, unless the hold ends cleanly. Until then, a failed release is thrown. */
+    /** Keeps the fence's claim on this thread until its transaction, if it has one, has ended, unless the hold ends cleanly. */
     static void keepClaimOf(Fence fence) {
         if (!TransactionSynchronizationManager.isActualTransactionActive() || !TransactionSynchronizationManager.isSynchronizationActive()) {
             return;

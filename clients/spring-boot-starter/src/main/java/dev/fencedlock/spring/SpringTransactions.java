@@ -2,6 +2,7 @@ package dev.fencedlock.spring;
 
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.ManagedTransactions;
+import java.lang.reflect.Method;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -9,6 +10,8 @@ import java.util.stream.Collectors;
 import org.springframework.transaction.TransactionSystemException;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
 
 /** The transactions of any Spring transaction manager. JTA's commits without the connection, and JPA may get one only for its flush. */
 final class SpringTransactions implements ManagedTransactions {
@@ -16,6 +19,11 @@ final class SpringTransactions implements ManagedTransactions {
 
     /** Searching the synchronizations for each statement would be slow in a transaction that has many. */
     private static final ThreadLocal<Marker> CURRENT = new ThreadLocal<>();
+    private static final String TEST_TRANSACTION = "org.springframework.test.context.transaction.TestTransaction";
+    /** Null outside tests. */
+    private static final Method IS_TEST_ACTIVE = ClassUtils.isPresent(TEST_TRANSACTION, SpringTransactions.class.getClassLoader())
+        ? ClassUtils.getMethod(ClassUtils.resolveClassName(TEST_TRANSACTION, SpringTransactions.class.getClassLoader()), "isActive")
+        : null;
 
     private SpringTransactions() {}
 
@@ -52,6 +60,11 @@ final class SpringTransactions implements ManagedTransactions {
     public Set<Object> unflushedChanges() {
         var resources = TransactionSynchronizationManager.getResourceMap().values();
         return resources.stream().flatMap(resource -> PersistenceContexts.changes(resource).stream()).collect(Collectors.toSet());
+    }
+
+    @Override
+    public boolean isInTest() {
+        return IS_TEST_ACTIVE != null && (Boolean) ReflectionUtils.invokeMethod(IS_TEST_ACTIVE, null);
     }
 
     /** Stands for one transaction, for which Spring has no key. */
