@@ -4,6 +4,8 @@
 //! Then begin every transaction with [`Fence::transaction`]. The claim ends with the transaction, so pools and
 //! PgBouncer pass it to no other user.
 //!
+//! [`install`] creates the guard without the operator, and [`revoke`] voids the claims of a key.
+//!
 //! In tests and on laptops, `FENCEDLOCK_FENCING=off` keeps the lock and skips the fence. [`testing`] simulates a
 //! takeover.
 //!
@@ -21,12 +23,16 @@
 //!         Ok(transaction.commit().await?)
 //!     };
 //!     let result = work.await;
+//!     // Reports a hold that was lost, unless the work has failed itself.
+//!     let result = fence.end(db, result).await;
 //!     lock.release().await;
 //!     result
 //! }
 //! ```
 
-pub use fencedlock_client::postgres::{Fence, FenceError, Lock, LockError, OrderedLock};
+pub use fencedlock_client::postgres::{
+    Fence, FenceError, Lock, LockError, OrderedLock, guard_sql, install, revoke,
+};
 
 pub mod testing {
     //! Makes a hold lose ownership in a test, without a guard or a second worker.

@@ -23,7 +23,10 @@ use fencedlock::{
         LedgerLocation,
         client::{Attempt, Key, Ledger, Outcome, Performed, WorkItem},
     },
-    postgres::{Fence, FenceError, Lock, LockError, OrderedLock, testing::lose_ownership},
+    postgres::{
+        Fence, FenceError, Lock, LockError, OrderedLock, guard_sql, install, revoke,
+        testing::lose_ownership,
+    },
 };
 use kube::Api;
 use tokio::sync::watch;
@@ -55,6 +58,9 @@ impl OrderedLock for LockWithToken {
 async fn fence_transactions(db: &mut tokio_postgres::Client) -> Result<(), FenceError> {
     let _loss = lose_ownership("prod/report", Some("42"));
     let _: Option<Fence> = Fence::from_env();
+    let _: String = guard_sql("prod/report", Some("report_worker"));
+    install(&*db, "prod/report", None).await?;
+    revoke(db, "prod/report", "42").await?;
     let _: Fence = Fence::hold_ordered(db, "prod/report", "worker-a", &mut LockWithToken).await?;
 
     let fence = Fence::hold(db, "prod/report", "42", &mut PlainLock).await?;
@@ -64,6 +70,8 @@ async fn fence_transactions(db: &mut tokio_postgres::Client) -> Result<(), Fence
 
     let run = |_statement: &'static str, _claim: String| async { io::Result::Ok(()) };
     fence.check(run, |_: &io::Error| None::<String>).await?;
+
+    let _: u8 = fence.end(db, Ok::<_, FenceError>(7)).await?;
 
     match fence.require_check() {
         Err(FenceError::LostOwnership(_) | FenceError::Configuration(_)) => Ok(()),

@@ -10,12 +10,46 @@ use std::{
     thread,
 };
 
+use super::guard::removed_message;
+
+/// Where a fence has its claims from. The less is known of them, the more its statement checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// The guard has issued the claim to this process.
+    Hold,
+    /// The application has passed claims of any locks, which need not have a guard in this database.
+    Given,
+    /// Another process has sent a checked claim, which its lock's guard must answer.
+    Forwarded,
+    /// Another process has sent a claim of any kind, whose lock must have a guard in this database.
+    ForwardedToTriggers,
+}
+
 /// The statement that fences a transaction. Its parameter is `claims`.
-pub(super) fn statement(claims: &str) -> &'static str {
-    if claims.split('\n').any(is_checked) {
-        "select fencedlock.enter($1)"
-    } else {
-        "select set_config('fencedlock.claim', $1, true)"
+pub(super) fn statement(origin: Origin, claims: &str) -> &'static str {
+    let lines = || claims.split('\n');
+
+    match origin {
+        Origin::Hold | Origin::Given if lines().all(is_checked) => "select fencedlock.enter($1)",
+        Origin::Hold => "select set_config('fencedlock.claim', $1, true)",
+        Origin::Given if lines().any(is_checked) => concat!(
+            "select fencedlock.enter($1),\n",
+            include_str!("enter_unchecked.sql")
+        ),
+        Origin::Given => concat!(
+            "select set_config('fencedlock.claim', $1, true),\n",
+            include_str!("enter_unchecked.sql")
+        ),
+        // `enter` skips a lock that has no function here, and `function_of` fails for it.
+        Origin::Forwarded => {
+            "select fencedlock.function_of(split_part($1, '=', 1), 'enter')::text, fencedlock.enter($1)"
+        }
+        Origin::ForwardedToTriggers => concat!(
+            "select set_config('fencedlock.claim', $1, true),\n",
+            include_str!("enter_unchecked.sql"),
+            ",\n",
+            include_str!("require_guard.sql")
+        ),
     }
 }
 
@@ -38,17 +72,21 @@ pub(super) fn is_checked(claim: &str) -> bool {
 #[derive(Debug)]
 pub(super) struct Usage {
     lock: String,
+    /// Whether the guard was removed, so that a check fences nothing.
+    is_removed: bool,
     is_used: AtomicBool,
     /// Whether the caller has the claim's text, or was told of a failure. A warning could then be wrong or redundant.
     is_silenced: AtomicBool,
 }
 
 impl Usage {
-    pub(super) fn new(lock: &str) -> Self {
+    pub(super) fn new(lock: &str, is_removed: bool) -> Self {
         Self {
             lock: lock.to_owned(),
+            is_removed,
             is_used: AtomicBool::new(false),
-            is_silenced: AtomicBool::new(false),
+            // The take has warned of a removed guard.
+            is_silenced: AtomicBool::new(is_removed),
         }
     }
 
@@ -60,8 +98,12 @@ impl Usage {
         self.is_silenced.store(true, Ordering::Relaxed);
     }
 
-    /// The message for a hold that has not used its claim.
+    /// The message for a hold that has fenced nothing.
     pub(super) fn nothing_checked(&self) -> Option<String> {
+        if self.is_removed {
+            return Some(removed_message(&self.lock));
+        }
+
         (!self.is_used.load(Ordering::Relaxed)).then(|| {
             format!(
                 "fencedlock: no statement was checked in the hold of {}. Its writes are not fenced if they use \
@@ -106,7 +148,7 @@ mod tests {
             ("a/b=0@unguarded".to_owned(), false),
         ] {
             assert_eq!(
-                statement(&claims).contains("enter"),
+                statement(Origin::Given, &claims).contains("fencedlock.enter("),
                 needs_enter,
                 "{claims}"
             );

@@ -13,7 +13,7 @@ pub enum FenceError {
     /// and start over by reading the data.
     #[error("{0}")]
     LostOwnership(String),
-    /// Another worker holds the lock.
+    /// Another worker holds the lock, or a transaction of the key's previous hold is still open.
     #[error("the lock is held by another worker")]
     NotAcquired,
     /// The lock service failed.
@@ -29,12 +29,27 @@ pub enum FenceError {
     /// Any other error of the driver that was given to [`Fence::check`](super::Fence::check).
     #[error("the database: {0}")]
     Driver(#[source] Box<dyn Error + Send + Sync>),
-    /// The hold has fenced no transaction. Only [`Fence::require_check`](super::Fence::require_check) returns it.
+    /// The hold has fenced no transaction, or its guard was removed. Only
+    /// [`Fence::require_check`](super::Fence::require_check) returns it.
     #[error("{0}")]
     NothingChecked(String),
-    /// A forwarded claim is missing, incomplete or of another lock. Reject the request.
+    /// A claim from another process is missing, incomplete or of another lock. Reject the request.
     #[error("{0}")]
     InvalidClaim(String),
+}
+
+impl FenceError {
+    pub(super) fn no_guard(lock: &str) -> Self {
+        Self::Configuration(format!(
+            "this database has no guard for {lock}, or an outdated one: call fencedlock::postgres::install, or apply \
+             its WriteBoundary with a current operator, and wait for GuardInstalled"
+        ))
+    }
+}
+
+/// Whether a SQLSTATE says that a function or its schema does not exist.
+pub(super) fn is_missing_function(sqlstate: &str) -> bool {
+    matches!(sqlstate, "3F000" | "42883")
 }
 
 /// The SQLSTATE with which the guard refuses a former owner.

@@ -1,6 +1,9 @@
-//! Validates a claim that has crossed a network. Pure.
+//! Validates claims that another process has issued or sent. Pure.
 
-use fencedlock_core::epoch::claim::prefix;
+use fencedlock_core::{
+    epoch::claim::prefix,
+    util::text::{is_dns_label, is_dns_subdomain},
+};
 
 use super::FenceError;
 
@@ -28,13 +31,29 @@ pub(super) fn validate(
     )))
 }
 
-/// Whether a claim has the form `LOCK=EPOCH@HOLDER`.
+/// Checks that each line of `claims` is a whole claim, of any lock.
+pub(super) fn validate_lines(claims: &str) -> Result<(), FenceError> {
+    if claims.split('\n').all(has_epoch_and_holder) {
+        return Ok(());
+    }
+    Err(FenceError::InvalidClaim(
+        "this text is no claim, so it would fence nothing: each line must be namespace/name=epoch@holder".to_owned(),
+    ))
+}
+
+/// Whether a claim has the form `NAMESPACE/NAME=EPOCH@HOLDER`.
 pub(super) fn has_epoch_and_holder(claim: &str) -> bool {
-    let parts = claim
-        .split_once('=')
-        .and_then(|(_, rest)| rest.split_once('@'));
-    parts.is_some_and(|(epoch, holder)| {
-        !epoch.is_empty() && epoch.bytes().all(|byte| byte.is_ascii_digit()) && !holder.is_empty()
+    let parts = || {
+        let (lock, rest) = claim.split_once('=')?;
+        Some((lock.split_once('/')?, rest.split_once('@')?))
+    };
+
+    parts().is_some_and(|((namespace, name), (epoch, holder))| {
+        is_dns_label(namespace)
+            && is_dns_subdomain(name)
+            && !epoch.is_empty()
+            && epoch.bytes().all(|byte| byte.is_ascii_digit())
+            && !holder.is_empty()
     })
 }
 
@@ -61,6 +80,22 @@ mod tests {
             ("shop/orders", &format!("{CLAIM}\n{CLAIM}")),
         ] {
             assert!(validate(lock, claim, is_checked).is_err(), "{claim}");
+        }
+    }
+
+    #[test]
+    fn each_line_must_be_a_whole_claim() {
+        for (claims, is_accepted) in [
+            (CLAIM, true),
+            ("shop/orders=7@pod-a\nshop/other=1@b", true),
+            ("", false),
+            ("shop/orders=7", false),
+            ("orders=7@pod-a", false),
+            (" shop/orders=7@pod-a", false),
+            ("shop%2Forders%3D7%40pod-a", false),
+            ("shop/orders=7@pod-a\n", false),
+        ] {
+            assert_eq!(validate_lines(claims).is_ok(), is_accepted, "{claims:?}");
         }
     }
 

@@ -27,7 +27,7 @@ pub struct SimulatedLoss(Arc<Target>);
 /// Makes the next hold of the FencedLock `name` that begins a transaction or is extended lose ownership, in any
 /// thread of this process. With a `key`, only a hold of that key does.
 ///
-/// From then on, that fence's `transaction`, `apply_to` and `extend` return
+/// From then on, that fence's `transaction`, `apply_to`, `extend` and `end` return
 /// [`LostOwnership`](super::FenceError::LostOwnership). Later holds are not affected, so a retry succeeds. It works
 /// with fencing on or off. Tests that run in parallel need different keys.
 pub fn lose_ownership(name: &str, key: Option<&str>) -> SimulatedLoss {
@@ -68,18 +68,20 @@ impl TestHold {
         }
     }
 
+    /// Whether a test has made this hold lose ownership.
+    pub(super) fn is_lost(&self) -> bool {
+        self.is_lost.load(Ordering::Acquire)
+    }
+
     /// Whether a test has made this hold lose ownership, earlier or with this call.
     pub(super) fn suffers_loss(&self) -> bool {
         let is_target = |target: &Arc<Target>| {
             target.name == self.name && target.key.as_ref().is_none_or(|key| *key == self.key)
         };
-        if WAS_USED.load(Ordering::Acquire)
-            && !self.is_lost.load(Ordering::Acquire)
-            && remove_pending(is_target)
-        {
+        if WAS_USED.load(Ordering::Acquire) && !self.is_lost() && remove_pending(is_target) {
             self.is_lost.store(true, Ordering::Release);
         }
-        self.is_lost.load(Ordering::Acquire)
+        self.is_lost()
     }
 }
 

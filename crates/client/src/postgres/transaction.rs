@@ -3,41 +3,25 @@
 use std::{env, error::Error, sync::Arc};
 
 use tokio_postgres::{
-    Client, IsolationLevel, Row, Transaction,
+    Client, Transaction,
     error::SqlState,
     types::{ToSql, Type},
 };
 
 use super::{
-    checks::{self, Usage},
-    error::{FenceError, LOST_OWNERSHIP, LockError},
-    forwarded, setting,
+    checks::{self, Origin, Usage},
+    error::{FenceError, LOST_OWNERSHIP, is_missing_function},
+    forwarded,
+    guard::{End, Guard},
+    lock::{Lock, OrderedLock},
+    setting::{self, skips_fence},
+    take,
     testing::TestHold,
+    warning::warn,
 };
 
-/// A lock without a fencing token, such as Redis `SET NX`. Its FencedLock has `epochs: Database`.
-pub trait Lock {
-    /// Acquires the lock. Returns `false` if another worker holds it.
-    fn acquire(&mut self) -> impl Future<Output = Result<bool, LockError>> + Send;
-
-    /// Asks the lock service whether this acquisition still holds the lock. Implement it if `acquire` blocks:
-    /// otherwise the lock is released and acquired again after every wait for another owner.
-    fn is_held(&mut self) -> impl Future<Output = Result<bool, LockError>> + Send {
-        async { Ok(false) }
-    }
-
-    /// Releases the lock, unless it has expired.
-    fn release(&mut self) -> impl Future<Output = ()> + Send;
-}
-
-/// A lock whose service issues increasing fencing tokens, such as etcd.
-pub trait OrderedLock {
-    /// Acquires the lock and returns its token, or `None` if another worker holds it.
-    fn acquire(&mut self) -> impl Future<Output = Result<Option<i64>, LockError>> + Send;
-
-    /// Releases the lock, unless it has expired.
-    fn release(&mut self) -> impl Future<Output = ()> + Send;
-}
+/// The SQLSTATE with which `fencedlock.function_of` reports a lock that has no guard.
+const UNKNOWN_LOCK: &str = "FL003";
 
 /// The claim of one acquisition. It is never renewed.
 ///
@@ -46,6 +30,9 @@ pub trait OrderedLock {
 #[derive(Clone, Debug)]
 pub struct Fence {
     claim: String,
+    origin: Origin,
+    /// Whether a hold has taken a key for the claim, and so has to end.
+    has_key: bool,
     /// `None` for a claim that was issued elsewhere.
     hold: Option<Arc<TestHold>>,
     /// `None` also with fencing off.
@@ -53,24 +40,21 @@ pub struct Fence {
 }
 
 impl Fence {
-    /// Uses a claim, such as [that of a Lease's grant](fencedlock_core::epoch::claim::claim).
+    /// Uses a claim, such as [that of a Lease's grant](fencedlock_core::epoch::claim::claim), or several on separate
+    /// lines. With any other text, each transaction fails with [`FenceError::InvalidClaim`].
     pub fn from_claim(claim: impl Into<String>) -> Self {
-        Self {
-            claim: claim.into(),
-            hold: None,
-            usage: None,
-        }
+        Self::new(claim.into(), Origin::Given)
     }
 
     /// Uses a claim of the lock `name` (`namespace/name`) that another process has sent, for a boundary with
-    /// `transactions`.
+    /// `transactions`. Each transaction fails with [`FenceError::Configuration`] unless that lock's guard checks it.
     ///
     /// # Errors
     /// [`FenceError::InvalidClaim`] unless `claim` is one whole checked claim of that lock. Any other text would leave
     /// the transactions unchecked.
     pub fn forwarded(name: &str, claim: &str) -> Result<Self, FenceError> {
         forwarded::validate(name, claim, checks::is_checked)?;
-        Ok(Self::from_claim(claim))
+        Ok(Self::new(claim.to_owned(), Origin::Forwarded))
     }
 
     /// Like [`forwarded`](Self::forwarded), for a lock whose tables have triggers. It also accepts a claim that is not
@@ -80,16 +64,24 @@ impl Fence {
     /// [`FenceError::InvalidClaim`] unless `claim` has the form of one claim of that lock.
     pub fn forwarded_to_triggers(name: &str, claim: &str) -> Result<Self, FenceError> {
         forwarded::validate(name, claim, forwarded::has_epoch_and_holder)?;
-        Ok(Self::from_claim(claim))
+        Ok(Self::new(claim.to_owned(), Origin::ForwardedToTriggers))
     }
 
-    /// With fencing off, `claim` is empty.
-    fn held(name: &str, key: &str, claim: String) -> Self {
-        let usage = (!claim.is_empty()).then(|| Arc::new(Usage::new(name)));
+    const fn new(claim: String, origin: Origin) -> Self {
         Self {
             claim,
+            origin,
+            has_key: false,
+            hold: None,
+            usage: None,
+        }
+    }
+
+    /// The fence of a hold with fencing off.
+    fn skipped(name: &str, key: &str) -> Self {
+        Self {
             hold: Some(Arc::new(TestHold::new(name, key))),
-            usage,
+            ..Self::new(String::new(), Origin::Hold)
         }
     }
 
@@ -102,12 +94,13 @@ impl Fence {
     }
 
     /// Acquires `lock`, and takes the fence of `key` under the FencedLock `name` (`namespace/name`). The key of a
-    /// lock without keys is `""`. Read the data only afterwards, and release the lock when the work is done.
+    /// lock without keys is `""`. Read the data only afterwards. When the work is done or has failed, call
+    /// [`end`](Self::end), and then release the lock.
     ///
     /// With `FENCEDLOCK_FENCING=off`, it only acquires the lock.
     ///
     /// # Errors
-    /// If the lock is held by another worker, or its service or the database fails. Also if the database has no
+    /// If the lock or the key is busy, or the lock's service or the database fails. Also if the database has no
     /// guard, an outdated one, or an enforcing one while fencing is off. The lock is then not held.
     pub async fn hold(
         db: &mut Client,
@@ -118,37 +111,17 @@ impl Fence {
         if skips_fence(db, name).await? {
             let is_acquired = lock.acquire().await.map_err(FenceError::Lock)?;
             return is_acquired
-                .then(|| Self::held(name, key, String::new()))
+                .then(|| Self::skipped(name, key))
                 .ok_or(FenceError::NotAcquired);
         }
 
-        loop {
-            // Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace
-            // its successor.
-            let mut ticket = read_ticket(db, name).await?;
-            if !lock.acquire().await.map_err(FenceError::Lock)? {
-                return Err(FenceError::NotAcquired);
-            }
-
-            let take_while_held = async {
-                loop {
-                    if let Some(claim) = take_key(db, name, ticket, key).await? {
-                        return Ok(Some(claim));
-                    }
-                    ticket = read_ticket(db, name).await?;
-                    if !lock.is_held().await.map_err(FenceError::Lock)? {
-                        return Ok::<_, FenceError>(None);
-                    }
-                }
-            };
-
-            let taken = take_while_held.await;
-            if let Ok(Some(claim)) = taken {
-                return Ok(Self::held(name, key, claim));
-            }
-            lock.release().await;
-            taken?;
-        }
+        let taken = take::acquire_and_take(&Guard::new(db, name), key, lock).await?;
+        Ok(Self {
+            has_key: true,
+            hold: Some(Arc::new(TestHold::new(name, key))),
+            usage: Some(Arc::new(Usage::new(name, taken.is_removed))),
+            ..Self::new(taken.claim, Origin::Hold)
+        })
     }
 
     /// Acquires `lock`, and presents its token to the fence of the FencedLock `name`. `holder` names this process
@@ -165,31 +138,61 @@ impl Fence {
         if skips_fence(db, name).await? {
             let token = lock.acquire().await.map_err(FenceError::Lock)?;
             return token
-                .map(|_| Self::held(name, "", String::new()))
+                .map(|_| Self::skipped(name, ""))
                 .ok_or(FenceError::NotAcquired);
         }
-        loop {
-            let floor = read_from_guard(db, "select fencedlock.floor($1)", name).await?;
-            let token = lock
-                .acquire()
-                .await
-                .map_err(FenceError::Lock)?
-                .ok_or(FenceError::NotAcquired)?;
 
-            let parameters: [Parameter<'_>; 4] = [
-                (&name, Type::TEXT),
-                (&floor, Type::INT8),
-                (&token, Type::INT8),
-                (&holder, Type::TEXT),
-            ];
+        let claim = take::acquire_and_present(&Guard::new(db, name), holder, lock).await?;
+        Ok(Self {
+            hold: Some(Arc::new(TestHold::new(name, ""))),
+            usage: Some(Arc::new(Usage::new(name, false))),
+            ..Self::new(claim, Origin::Hold)
+        })
+    }
 
-            let outcome = take(db, "select fencedlock.take($1, $2, $3, $4)", &parameters).await;
-            if let Ok(Some(claim)) = outcome {
-                return Ok(Self::held(name, "", claim));
-            }
-            lock.release().await;
-            outcome?;
+    /// Ends a [`hold`](Self::hold), and passes on the `result` of its work. Call it also if the work has failed, and
+    /// release the lock afterwards.
+    ///
+    /// It frees the key for a lock that [waits](Lock::waits). After a success, no take terminates a transaction of this
+    /// hold that is still open. The clones of the fence stay checked. If the call itself fails, it only warns. For any
+    /// other fence, it sends nothing.
+    ///
+    /// # Errors
+    /// The work's own error, if it has one. Otherwise [`FenceError::LostOwnership`] if the key was taken or revoked
+    /// during the hold, unless the guard is in mode Observe. What the hold has committed stands.
+    pub async fn end<T, E: From<FenceError>>(
+        &self,
+        db: &mut Client,
+        result: Result<T, E>,
+    ) -> Result<T, E> {
+        let end = if self.has_key {
+            let has_succeeded = result.is_ok();
+            let guard = Guard::new(db, self.lock());
+            guard.end_hold(&self.claim, has_succeeded).await
+        } else {
+            End::NotLost
+        };
+
+        if result.is_err() {
+            self.silence_warning();
         }
+
+        if let End::Lost { is_enforced } = end {
+            let message = format!(
+                "the hold of {} was lost before it ended. What it has committed stands, and a write that bypassed \
+                 the library was not fenced",
+                self.lock()
+            );
+            if is_enforced && result.is_ok() {
+                self.silence_warning();
+                return Err(FenceError::LostOwnership(message).into());
+            }
+            warn(&message);
+        }
+
+        let value = result?;
+        self.check_simulated_loss(TestHold::is_lost)?;
+        Ok(value)
     }
 
     /// The claim: `namespace/name=epoch@holder`. It is empty for a hold with fencing off.
@@ -201,8 +204,8 @@ impl Fence {
     /// Begins a transaction whose writes carry the claim.
     ///
     /// # Errors
-    /// If the database fails. A former owner is refused here if the boundary has `transactions`, and otherwise when
-    /// it writes.
+    /// If the database fails, or the claim is no claim. A former owner is refused here if the lock has keys and its
+    /// transactions are checked, and otherwise when it writes.
     pub async fn transaction<'a>(&self, db: &'a mut Client) -> Result<Transaction<'a>, FenceError> {
         let transaction = db.transaction().await?;
         self.apply_to(&transaction).await?;
@@ -215,41 +218,49 @@ impl Fence {
     /// # Errors
     /// As for [`transaction`](Self::transaction).
     pub async fn apply_to(&self, transaction: &Transaction<'_>) -> Result<(), FenceError> {
-        if let Some(claims) = self.use_claims()? {
-            transaction
-                .query_typed(checks::statement(&claims), &[(&claims, Type::TEXT)])
-                .await?;
+        let Some((statement, claims)) = self.use_claims()? else {
+            return Ok(());
+        };
+
+        let parameters = [(&claims as &(dyn ToSql + Sync), Type::TEXT)];
+        match transaction.query_typed(statement, &parameters).await {
+            Ok(_) => Ok(()),
+            Err(error) if self.lacks_guard(error.code().map(SqlState::code)) => {
+                Err(FenceError::no_guard(self.lock()))
+            }
+            Err(error) => Err(error.into()),
         }
-        Ok(())
     }
 
     /// Like [`apply_to`](Self::apply_to), for an open transaction of any driver. `run` must run the statement in that
     /// transaction, with the second argument as `$1`. `sqlstate` returns the code of the driver's error.
     ///
     /// # Errors
-    /// [`FenceError::LostOwnership`] if the guard refuses the claim, and [`FenceError::Driver`] for any other error.
+    /// [`FenceError::LostOwnership`] if the guard refuses the claim, [`FenceError::InvalidClaim`] if it is no claim,
+    /// [`FenceError::Configuration`] if the guard is missing, and [`FenceError::Driver`] for any other error.
     pub async fn check<T, E: Error + Send + Sync + 'static, F: Future<Output = Result<T, E>>>(
         &self,
         run: impl FnOnce(&'static str, String) -> F,
         sqlstate: impl FnOnce(&E) -> Option<String>,
     ) -> Result<(), FenceError> {
-        let Some(claims) = self.use_claims()? else {
+        let Some((statement, claims)) = self.use_claims()? else {
+            return Ok(());
+        };
+        let Err(error) = run(statement, claims).await else {
             return Ok(());
         };
 
-        match run(checks::statement(&claims), claims).await {
-            Ok(_) => Ok(()),
-            Err(error) if sqlstate(&error).as_deref() == Some(LOST_OWNERSHIP) => {
-                Err(FenceError::LostOwnership(error.to_string()))
-            }
-            Err(error) => Err(FenceError::Driver(Box::new(error))),
-        }
+        Err(match sqlstate(&error).as_deref() {
+            Some(LOST_OWNERSHIP) => FenceError::LostOwnership(error.to_string()),
+            code if self.lacks_guard(code) => FenceError::no_guard(self.lock()),
+            _ => FenceError::Driver(Box::new(error)),
+        })
     }
 
     /// Call it at the end of a hold that must have fenced a transaction.
     ///
     /// # Errors
-    /// [`FenceError::NothingChecked`] if no clone of this fence has, unless fencing is off.
+    /// [`FenceError::NothingChecked`] if no clone of this fence has, or the guard was removed, unless fencing is off.
     pub fn require_check(&self) -> Result<(), FenceError> {
         self.silence_warning();
         let message = self
@@ -259,19 +270,35 @@ impl Fence {
         message.map_or(Ok(()), |message| Err(FenceError::NothingChecked(message)))
     }
 
-    /// The claims for a transaction, if it gets any.
-    fn use_claims(&self) -> Result<Option<String>, FenceError> {
+    /// The statement that fences a transaction, and its claims, if it gets any.
+    fn use_claims(&self) -> Result<Option<(&'static str, String)>, FenceError> {
         if let Some(usage) = &self.usage {
             usage.record();
         }
-        self.check_simulated_loss()?;
+        self.check_simulated_loss(TestHold::suffers_loss)?;
 
         // Turning fencing off never suppresses the claim of `fencedlock run`.
-        Ok(if self.is_skipped() {
-            Self::from_env().map(|fence| fence.claim)
-        } else {
-            Some(self.claim.clone())
+        if self.is_skipped()? {
+            return Self::from_env().map_or(Ok(None), |fence| fence.use_claims());
+        }
+
+        if self.origin == Origin::Given {
+            forwarded::validate_lines(&self.claim)?;
+        }
+        let statement = checks::statement(self.origin, &self.claim);
+        Ok(Some((statement, self.claim.clone())))
+    }
+
+    /// Whether the SQLSTATE of the statement that fences a transaction says that the lock has no guard there.
+    fn lacks_guard(&self, sqlstate: Option<&str>) -> bool {
+        sqlstate.is_some_and(|code| {
+            is_missing_function(code) || code == UNKNOWN_LOCK && self.origin == Origin::Forwarded
         })
+    }
+
+    /// The FencedLock of the claim, as `namespace/name`.
+    fn lock(&self) -> &str {
+        self.claim.split('=').next().unwrap_or_default()
     }
 
     fn silence_warning(&self) {
@@ -285,28 +312,27 @@ impl Fence {
     /// # Errors
     /// If the claim is no longer current, or the database fails.
     pub async fn extend(&self, db: &mut Client) -> Result<(), FenceError> {
-        self.check_simulated_loss()
+        self.check_simulated_loss(TestHold::suffers_loss)
             .inspect_err(|_| self.silence_warning())?;
-        if self.is_skipped() {
+        if self.is_skipped()? {
             return Ok(());
         }
 
-        let name = self.claim.split('=').next().unwrap_or_default();
-        let parameters: [Parameter<'_>; 2] = [(&name, Type::TEXT), (&self.claim, Type::TEXT)];
-        call(db, "select fencedlock.extend_key($1, $2)", &parameters)
+        Guard::new(db, self.lock())
+            .extend_key(&self.claim)
             .await
-            .inspect_err(|_| self.silence_warning())?;
-        Ok(())
+            .inspect_err(|_| self.silence_warning())
     }
 
-    fn is_skipped(&self) -> bool {
-        self.hold.is_some() && self.claim.is_empty()
+    /// Whether this is a hold with fencing off, or the empty claim of one.
+    fn is_skipped(&self) -> Result<bool, FenceError> {
+        Ok(self.claim.is_empty() && (self.hold.is_some() || setting::is_off()?))
     }
 
-    fn check_simulated_loss(&self) -> Result<(), FenceError> {
+    fn check_simulated_loss(&self, is_lost: fn(&TestHold) -> bool) -> Result<(), FenceError> {
         self.hold
             .as_ref()
-            .filter(|hold| hold.suffers_loss())
+            .filter(|hold| is_lost(hold))
             .map_or(Ok(()), |hold| {
                 Err(FenceError::LostOwnership(format!(
                     "a test made this hold of {} lose ownership",
@@ -314,106 +340,4 @@ impl Fence {
                 )))
             })
     }
-}
-
-type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
-
-/// Whether fencing is off. Fails if a guard enforces the lock, so that the setting cannot unfence production.
-async fn skips_fence(db: &mut Client, name: &str) -> Result<bool, FenceError> {
-    if !setting::is_off()? {
-        return Ok(false);
-    }
-
-    let may_skip: bool = call(
-        db,
-        include_str!("may_skip_fence.sql"),
-        &[(&name, Type::TEXT)],
-    )
-    .await?
-    .try_get(0)?;
-
-    may_skip.then_some(true).ok_or_else(|| {
-        FenceError::Configuration(format!(
-            "fencing is off, but this database has an enforcing guard for {name}, or this database user cannot rule \
-             one out: remove FENCEDLOCK_FENCING=off"
-        ))
-    })
-}
-
-async fn read_ticket(db: &mut Client, name: &str) -> Result<i64, FenceError> {
-    read_from_guard(db, "select fencedlock.ticket($1)", name).await
-}
-
-/// Reads a ticket or a floor. That is a hold's first call, so it finds out whether there is a guard.
-async fn read_from_guard(db: &mut Client, statement: &str, name: &str) -> Result<i64, FenceError> {
-    let missing = [SqlState::INVALID_SCHEMA_NAME, SqlState::UNDEFINED_FUNCTION];
-    match call(db, statement, &[(&name, Type::TEXT)]).await {
-        Err(error) if error.code().is_some_and(|code| missing.contains(code)) => {
-            Err(FenceError::Configuration(format!(
-                "this database has no guard for {name}: apply its WriteBoundary, and wait for GuardInstalled. For \
-                 tests and development, set FENCEDLOCK_FENCING=off"
-            )))
-        }
-        result => Ok(result?.try_get(0)?),
-    }
-}
-
-/// Takes a key's fence. Fails if the guard is too old to issue checked claims.
-async fn take_key(
-    db: &mut Client,
-    name: &str,
-    ticket: i64,
-    key: &str,
-) -> Result<Option<String>, FenceError> {
-    let parameters: [Parameter<'_>; 3] = [
-        (&name, Type::TEXT),
-        (&ticket, Type::INT8),
-        (&key, Type::TEXT),
-    ];
-
-    match take(
-        db,
-        "select fencedlock.take_checked($1, $2, $3)",
-        &parameters,
-    )
-    .await
-    {
-        Err(FenceError::Database(error)) if error.code() == Some(&SqlState::UNDEFINED_FUNCTION) => {
-            Err(FenceError::Configuration(format!(
-                "the guard for {name} is outdated: upgrade the operator, or apply the output of fencedlock guard \
-                 print if the guard was installed manually"
-            )))
-        }
-        outcome => outcome,
-    }
-}
-
-/// Returns the claim, or `None` if the fence has moved since the ticket or floor was read.
-async fn take(
-    db: &mut Client,
-    statement: &str,
-    parameters: &[Parameter<'_>],
-) -> Result<Option<String>, FenceError> {
-    match call(db, statement, parameters).await {
-        Ok(row) => Ok(Some(row.try_get(0)?)),
-        Err(error) if error.code().is_some_and(|code| code.code() == "FL004") => Ok(None),
-        Err(error) => Err(error.into()),
-    }
-}
-
-/// Calls a function of the guard in its own transaction, at the isolation level needed to take a fence.
-async fn call(
-    db: &mut Client,
-    statement: &str,
-    parameters: &[Parameter<'_>],
-) -> Result<Row, tokio_postgres::Error> {
-    let transaction = db
-        .build_transaction()
-        .isolation_level(IsolationLevel::ReadCommitted)
-        .start()
-        .await?;
-
-    let row = transaction.query_typed_one(statement, parameters).await?;
-    transaction.commit().await?;
-    Ok(row)
 }

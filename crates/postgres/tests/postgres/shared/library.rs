@@ -15,6 +15,7 @@ pub struct Scripted {
     pub is_busy: bool,
     pub rival: Option<Client>,
     pub stays_held: bool,
+    pub waits: bool,
     pub acquired: u32,
     pub released: u32,
 }
@@ -26,6 +27,10 @@ impl Lock for Scripted {
         }
         self.acquired += u32::from(!self.is_busy);
         Ok(!self.is_busy)
+    }
+
+    fn waits(&self) -> bool {
+        self.waits
     }
 
     async fn is_held(&mut self) -> Result<bool, LockError> {
@@ -129,10 +134,10 @@ async fn a_checked_transaction_of_any_driver_is_refused_when_it_begins() {
 }
 
 #[tokio::test]
-async fn a_guard_without_take_checked_is_reported_as_outdated() {
+async fn a_guard_without_begin_hold_is_reported_as_outdated() {
     let world = World::with_keys().await;
     world
-        .admin("drop function fencedlock.take_checked, fencedlock.enter")
+        .admin(r#"drop function fencedlock."lock:90aeb31c5ed6b7bc:begin_hold""#)
         .await;
     let mut db = world.worker().await;
     let mut lock = Scripted::default();
@@ -143,7 +148,7 @@ async fn a_guard_without_take_checked_is_reported_as_outdated() {
         panic!("{result:?}");
     };
     assert!(
-        message.contains("upgrade the operator") && message.contains("guard print"),
+        message.contains("an outdated one") && message.contains("postgres::install"),
         "{message}"
     );
     assert_eq!((lock.acquired, lock.released), (1, 1));

@@ -3,7 +3,7 @@
 
 use std::{env, panic::catch_unwind, process::Command, thread};
 
-use fencedlock_client::postgres::{Fence, FenceError, testing::lose_ownership};
+use fencedlock_client::postgres::{Fence, FenceError, revoke, testing::lose_ownership};
 use fencedlock_core::api::GuardMode;
 use fencedlock_test_servers::postgres::connect;
 use serde_json::Value;
@@ -14,6 +14,8 @@ use super::{
 };
 
 const URL_VARIABLE: &str = "FENCEDLOCK_TEST_WORKER_URL";
+const NO_GUARD_REMEDY: &str = ", or an outdated one: call fencedlock::postgres::install, or apply its WriteBoundary \
+                               with a current operator, and wait for GuardInstalled";
 
 fn table() -> Value {
     serde_json::from_str(include_str!("../../../../../tests/clients/protocol.json")).unwrap()
@@ -68,6 +70,11 @@ async fn act_as_worker(url: &str) {
     eprintln!("sent {:?}", sent.get::<_, Option<&str>>(0));
     drop(transaction);
     write(&fence, &mut db).await.unwrap();
+    revoke(&mut db, NAME, "1").await.unwrap();
+    write(&Fence::from_claim(fence.claim()), &mut db)
+        .await
+        .unwrap();
+    fence.end(&mut db, Ok::<_, FenceError>(())).await.unwrap();
     let ordered = Fence::hold_ordered(&mut db, NAME, "a", &mut Token(7))
         .await
         .unwrap();
@@ -108,7 +115,7 @@ async fn fencing_is_off_only_on_request_and_never_under_an_enforcing_guard() {
         let value = case["value"].as_str().unwrap();
         let expected = match case["fencing"].as_str().unwrap() {
             "off" => skipped("None"),
-            "on" => format!("acquired 0: {}\n", message("no_guard")),
+            "on" => format!("acquired 0: {}{NO_GUARD_REMEDY}\n", message("no_guard")),
             _ => format!(
                 "acquired 0: {}\n",
                 message("invalid_setting").replace("{value}", value)
@@ -184,6 +191,13 @@ async fn claims_arrive_unchanged_and_only_a_refusal_is_lost_ownership() {
             .unwrap();
         assert_eq!(claim, row.get::<_, &str>(0));
     }
+    for text in cases("/invalid_claims") {
+        let result = write(&Fence::from_claim(text.as_str().unwrap()), &mut db).await;
+        assert!(
+            matches!(result, Err(FenceError::InvalidClaim(_))),
+            "{text}: {result:?}"
+        );
+    }
     for case in cases("/errors/postgres") {
         let raise = format!(
             "do $$ begin raise sqlstate '{}'; end $$",
@@ -217,12 +231,17 @@ async fn a_simulated_loss_hits_one_hold_of_its_key_for_good() {
             .to_string(),
         message("simulated_loss")
     );
+    let ended = first.end(&mut db, Ok(())).await;
     let retry = Fence::hold(&mut db, NAME, "lost", &mut Scripted::default())
         .await
         .unwrap();
     write(&retry, &mut db).await.unwrap();
     drop(loss);
-    for refused in [write(&first, &mut db).await, first.extend(&mut db).await] {
+    for refused in [
+        write(&first, &mut db).await,
+        first.extend(&mut db).await,
+        ended,
+    ] {
         assert!(
             matches!(&refused, Err(FenceError::LostOwnership(text)) if *text == message("simulated_loss"))
         );

@@ -6,6 +6,7 @@ mod failures;
 pub mod keys;
 mod leaving;
 mod library;
+mod library_holds;
 mod library_protocol;
 mod lifecycle;
 mod opening;
