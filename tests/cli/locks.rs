@@ -202,6 +202,30 @@ fn advice_names_the_stores_of_the_repository() {
 }
 
 #[test]
+fn a_fence_is_advised_after_the_drill_and_for_a_lock_row_after_the_conditional_update() {
+    let row =
+        "db.execute(\"update jobs set locked_by = %s, locked_at = now() where locked_at < %s\")";
+
+    for (code, is_row) in [
+        (row, true),
+        ("db.execute('select pg_advisory_lock(7)')", false),
+        ("redis.lock('a', 5)", false),
+    ] {
+        let project = Project::new(&[("a.py", code), ("requirements.txt", "psycopg")]);
+
+        for report in [text(project.run(&[])), text(project.run(&["-o", "json"]))] {
+            let before_fence = report.split_once("keep the lock").unwrap().0;
+            assert_eq!(
+                before_fence.contains("WHERE lock_column = mine"),
+                is_row,
+                "{report}"
+            );
+            assert!(report.contains("between two transactions"), "{report}");
+        }
+    }
+}
+
+#[test]
 fn helper_without_a_caller_is_one_site_with_a_hint() {
     let project = Project::new(&[(
         "guards.py",

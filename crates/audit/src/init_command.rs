@@ -2,7 +2,7 @@
 
 use fencedlock_catalog::findings::{AuditFinding, object::ObjectId};
 use fencedlock_core::util::text::shell_quoted;
-use fencedlock_source::{Fenceable, LockSite};
+use fencedlock_source::{DRILL_FIRST_ADVICE, Fenceable, LockSite};
 
 /// The command for a shell that fences a workload.
 pub(crate) fn for_workload(id: &ObjectId) -> String {
@@ -30,7 +30,7 @@ pub(crate) fn finding_with_command(site: &LockSite) -> AuditFinding {
     let mut finding = site.finding();
     if let Some(command) = init_command(site, None) {
         finding.message = format!(
-            "{}. To generate the files that fence it, run: {command}",
+            "{}. {DRILL_FIRST_ADVICE}. To generate the files that fence it, run: {command}",
             finding.message
         );
     }

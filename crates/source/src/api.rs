@@ -28,4 +28,16 @@ impl LockApi {
             is_job_option: library == "Unique job lock",
         }
     }
+
+    /// Whether the application's own statements keep the lock in a row, where it outlasts their transaction.
+    pub fn is_row(&self) -> bool {
+        keeps_locks_in_rows(&self.store)
+            && !matches!(self.risk, Risk::Session | Risk::Transaction)
+            && !self.is_job_option
+    }
+}
+
+/// Whether a store is one of the catalog's two for lock rows. Advisory and named locks have their database's name.
+pub(super) fn keeps_locks_in_rows(store: &str) -> bool {
+    matches!(store, "SQL" | "row")
 }

@@ -9,6 +9,15 @@ use super::{
     clients::{Client, StoreClients, UNGUARDED},
 };
 
+/// The advice that comes before a fence if the lock is a row.
+pub const CONDITIONAL_UPDATE_ADVICE: &str = "if the work writes to the database of the lock's row, use a conditional \
+    update first (UPDATE ... WHERE lock_column = mine). Unlike a fence, it also stops a worker whose lock was cancelled or \
+    reset, and it needs no library, guard or cluster";
+
+/// The warning that comes with each suggestion to fence a lock in source code.
+pub const DRILL_FIRST_ADVICE: &str = "Drill the worker before you fence it, and again afterwards: a fence ends a former \
+    owner between two transactions, so writes that belong together need one transaction";
+
 /// A database for which there is a guard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GuardedDatabase {
@@ -102,7 +111,7 @@ impl StoreClients {
                 }
                 (
                     "Prisma",
-                    "Prisma without @prisma/adapter-pg, which needs Prisma 7.10 and PostgreSQL",
+                    "Prisma without @prisma/adapter-pg, which needs Prisma 6.16 or later and PostgreSQL",
                 )
             }
             // The Java library's `check` is synchronous, so it cannot use R2DBC. The Python and Rust libraries

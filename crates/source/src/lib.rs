@@ -53,7 +53,7 @@ pub use clients::{ProjectClients, StoreClients};
 pub use dependencies::DependencyFile;
 pub use dependencies::is_dependency_file;
 pub use entries::SiteDeclaration;
-pub use fencing::{Fenceable, GuardedDatabase};
+pub use fencing::{CONDITIONAL_UPDATE_ADVICE, DRILL_FIRST_ADVICE, Fenceable, GuardedDatabase};
 pub use files::{SourceKind, classify};
 pub use migrations::CallReference;
 pub use patterns::Patterns;

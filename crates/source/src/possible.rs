@@ -10,6 +10,7 @@ use fencedlock_catalog::findings::object::SourceLocation;
 use fencedlock_core::util::text::normalized;
 
 use super::{
+    api::keeps_locks_in_rows,
     codebase::{Codebase, FileId},
     dependencies::DependencyFile,
     lexer::IN_STRING,
@@ -61,6 +62,11 @@ pub struct PossibleSite {
 impl PossibleLock {
     /// The number of possible locks that a report for people shows.
     pub const MAX_SHOWN: usize = 10;
+
+    /// Whether it would be a row that names its owner.
+    pub fn is_row(&self) -> bool {
+        self.kind == PossibleKind::Call && keeps_locks_in_rows(&self.store)
+    }
 
     /// The entry of `wrappers` that confirms it.
     pub fn confirmation(&self) -> String {

@@ -14,7 +14,7 @@ use fencedlock_catalog::{
 use super::{
     api::LockApi,
     clients::{ProjectClients, StoreClients},
-    fencing::Fenceable,
+    fencing::{CONDITIONAL_UPDATE_ADVICE, Fenceable},
     identity::{Alternative, Subject},
     migrations::CallReference,
     possible::PossibleLock,
@@ -90,7 +90,16 @@ impl LockSite {
 
     /// The steps that fence the lock, if it is critical.
     pub fn how_to_fence(&self) -> String {
-        self.fenceable().advice(self.api.token)
+        self.with_alternative(self.fenceable().advice(self.api.token))
+    }
+
+    /// Puts the conditional update before `advice` if the lock is a row.
+    pub fn with_alternative(&self, advice: String) -> String {
+        if self.api.is_row() {
+            format!("{CONDITIONAL_UPDATE_ADVICE}. Otherwise, {advice}")
+        } else {
+            advice
+        }
     }
 
     /// The library, and the wrapper through which it is called.

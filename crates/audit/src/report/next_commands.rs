@@ -63,8 +63,7 @@ pub(super) fn choose(
                 "stall a worker, and see whether its data survives; any language or store",
             )
         }),
-        open.find_map(init)
-            .map(|command| (command, "fence the first lock that init supports")),
+        open.find_map(|listed| Some((init(listed)?, purpose_of_init(listed)))),
         has_open.then(|| {
             (
                 format!("{audit} --scaffold"),
@@ -143,6 +142,17 @@ fn can_be_drilled(listed: &Listed<'_>) -> bool {
             listed.fenceable,
             Fenceable::NotNeeded | Fenceable::ByApiServer
         )
+}
+
+/// A fence can harm a worker that is safe without one, and does less than a conditional update on a lock's row.
+fn purpose_of_init(listed: &Listed<'_>) -> &'static str {
+    if listed.lock.sites.iter().any(|site| site.api.is_row()) {
+        "if the drill fails and no conditional update fits, fence the first lock that init supports"
+    } else if can_be_drilled(listed) {
+        "if the drill fails, fence the first lock that init supports"
+    } else {
+        "fence the first lock that init supports"
+    }
 }
 
 /// The command that generates the files which fence a lock.

@@ -16,7 +16,7 @@ use fencedlock_core::{
     api::TokenKind,
     util::text::{and_more, plural},
 };
-use fencedlock_source::{Fenceable, ProjectClients};
+use fencedlock_source::{DRILL_FIRST_ADVICE, Fenceable, ProjectClients};
 
 use super::{
     columns::{self, Column, with_others},
@@ -343,7 +343,10 @@ pub(super) fn advice(locks: &[&Listed<'_>], project: &ProjectClients) -> Vec<Str
             Fenceable::Unknown if lock.store().is_none() => {
  "run the command under a Lease, and guard each store that it writes to: the input shows no database".to_owned()
 }
-            _ => fenceable.advice(lock.sites.first().map_or(TokenKind::None, |site| site.api.token)),
+            _ => lock.sites.first().map_or_else(
+                || fenceable.advice(TokenKind::None),
+                |site| site.with_alternative(fenceable.advice(site.api.token)),
+            ),
         };
         let answer = fenceable.answer();
         fixes
@@ -355,10 +358,12 @@ pub(super) fn advice(locks: &[&Listed<'_>], project: &ProjectClients) -> Vec<Str
     let sites = || open.iter().flat_map(|listed| &listed.lock.sites);
     let clients = sites().fold(project.all(), |all, site| all.and(site.clients));
     let external = clients.external_advice().filter(|_| !fixes.is_empty());
+    let can_be_fenced = sites().any(|site| matches!(site.fenceable(), Fenceable::Yes(_)));
     lines.extend(
         fixes
             .into_iter()
             .map(|(fix, _)| fix)
+            .chain(can_be_fenced.then(|| DRILL_FIRST_ADVICE.to_owned()))
             .chain(external.map(str::to_owned)),
     );
     let helpers = sites().filter_map(|site| {

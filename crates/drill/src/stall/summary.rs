@@ -16,7 +16,8 @@ const REMEDIES: [&str; 4] = [
      same statement that writes.",
     "If the data is in one SQL database, lock it in the transaction that reads and writes it, with SELECT … FOR UPDATE.",
     "Fence the lock. For PostgreSQL, MySQL, Redis and Kubernetes, `fencedlock init` generates what you need. In other \
-     stores, keep the highest epoch with the data, and compare it in every write.",
+     stores, keep the highest epoch with the data, and compare it in every write. A fence ends a former owner between \
+     two transactions, so put writes that belong together into one, and drill again.",
     "For mail, payments and other services, send an idempotency key that names the work, and see `fencedlock ledger \
      --help`.",
 ];
@@ -24,7 +25,9 @@ const REMEDIES: [&str; 4] = [
 /// The remedies for data that was wrong even before the first copy resumed.
 const REMEDIES_FOR_REPEATED_WORK: [&str; 2] = [
     "The check failed before the first copy resumed, so its successor repeated or dropped half-done work, as it would \
-     after a crash. Fencing does not prevent that. Do the work and record that it is done in one transaction.",
+     after a crash. Fencing does not prevent that, and can cause it: a fence ends a former owner between two \
+     transactions, so writes that belong together need one. Do the work and record that it is done in one transaction. \
+     If the worker is fenced, also drill it without the fence: it may not need one.",
     "If that is impossible, make the work safe to repeat, with a unique constraint or an idempotency key. For mail and \
      payments, see `fencedlock ledger --help`.",
 ];
