@@ -233,12 +233,6 @@ fn the_lines_are_those_of_the_driver_in_the_build_file() {
         (
             "job.ts",
             "package.json",
-            r#"{"@prisma/adapter-pg": "7", "pg": "8"}"#,
-            "tx.$executeRawUnsafe(sql)",
-        ),
-        (
-            "job.ts",
-            "package.json",
             r#"{"postgres": "3"}"#,
             "tx.unsafe(text)",
         ),
@@ -269,7 +263,7 @@ fn the_lines_are_those_of_the_driver_in_the_build_file() {
         (
             "job.ts",
             "package.json",
-            r#"{"drizzle-orm": "0.44", "pg": "8"}"#,
+            r#"{"drizzle-orm": "0.44", "pg": "8", "postgres": "^3.4.5"}"#,
             "tx.execute(text)",
         ),
         (
@@ -376,6 +370,25 @@ fn the_lines_are_those_of_the_driver_in_the_build_file() {
 }
 
 #[test]
+fn a_node_client_that_the_library_instruments_needs_no_check() {
+    for (dependencies, client) in [
+        (r#"{"@prisma/adapter-pg": "7", "pg": "8"}"#, "prisma"),
+        (r#"{"drizzle-orm": "0.44", "pg": "8"}"#, "db.$client"),
+        (r#"{"postgres": "^4.0.0"}"#, "sql"),
+    ] {
+        let project = project(&[("job.ts", "work()\n"), ("package.json", dependencies)]);
+
+        let instructions = init(&project, "job.ts:1", CRITICAL).unwrap().instructions;
+
+        assert!(
+            instructions.contains(&format!("fencedlock.fences({client});"))
+                && instructions.contains("LOCK, async () => { WORK });"),
+            "{instructions}"
+        );
+    }
+}
+
+#[test]
 fn by_default_transactions_are_checked_and_the_operator_gets_nothing_on_the_application() {
     for (driver, section, privilege_on_tables) in [
         ("psycopg", "postgres", "owner"),
@@ -475,6 +488,64 @@ fn all_calls_of_the_lock_are_declared_and_no_others() {
         sources(&init(&project(&modules), "a/A.java:2", CRITICAL).unwrap()),
         "ShedLock:bill, ShedLock:mail"
     );
+}
+
+#[test]
+fn only_a_lock_row_is_first_recommended_the_conditional_update() {
+    let claim =
+        "db.execute(\"update jobs set locked_by = %s, locked_at = now() where locked_at < %s\")\n";
+    let possible = "def acquire_jobs(jobs, until):\n    jobs.update(locked_until=until)\n";
+    let advisory = "db.execute('select pg_advisory_lock(7)')\n";
+
+    for (code, line, is_row) in [
+        (claim, 1, true),
+        (possible, 2, true),
+        (advisory, 1, false),
+        (PYTHON, 2, false),
+    ] {
+        let project = project(&[("job.py", code), ("requirements.txt", "psycopg")]);
+        let generated = init(&project, &format!("job.py:{line}"), CRITICAL).unwrap();
+
+        for text in [&generated.printed, &generated.instructions] {
+            let first = text.lines().next().unwrap();
+            assert_eq!(
+                first.contains("WHERE lock_column = mine"),
+                is_row,
+                "{code}: {text}"
+            );
+            assert!(
+                text.contains("Drill the worker before you fence it"),
+                "{text}"
+            );
+        }
+        let instructions = &generated.instructions;
+        assert_eq!(
+            instructions.contains("fences.revoke(\"default/shop\""),
+            is_row,
+            "{instructions}"
+        );
+        assert_eq!(
+            instructions.contains("waits=True"),
+            !is_row,
+            "{instructions}"
+        );
+    }
+}
+
+#[test]
+fn only_postgresql_gets_a_guard_for_tests_from_the_library() {
+    for (driver, can_install) in [("psycopg", true), ("mysqlclient", false)] {
+        let requirements = format!("django\n{driver}");
+        let project = project(&[("job.py", PYTHON), ("requirements.txt", &requirements)]);
+
+        let instructions = init(&project, "job.py:2", CRITICAL).unwrap().instructions;
+
+        assert_eq!(
+            instructions.contains("InstallGuard(\"default/shop\")"),
+            can_install,
+            "{instructions}"
+        );
+    }
 }
 
 #[test]

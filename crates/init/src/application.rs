@@ -5,7 +5,7 @@ use fencedlock_core::{
     api::{GuardMode, LockClass},
     util::text::{and_more, shorten, yaml_quoted},
 };
-use fencedlock_source::Fenceable;
+use fencedlock_source::{CONDITIONAL_UPDATE_ADVICE, DRILL_FIRST_ADVICE, Fenceable};
 use fencedlock_store::catalogue::{Catalogue, Role};
 
 use super::{
@@ -16,6 +16,7 @@ use super::{
     facts::WorkloadFacts,
     framework::Framework,
     lock::PlannedLock,
+    migrated,
     output::GeneratedFiles,
     rbac,
     source::SourceLock,
@@ -40,7 +41,13 @@ pub(crate) fn plan(
     output.notes.extend(source.declared_by.iter().map(|other| {
         format!("{other} in the project's files already declares this lock: replace it with the new one.")
     }));
-    output.notes.extend(source.not_found.clone());
+
+    // Such a guard is named after the boundary `NAME-db`, and its application has the holds already.
+    let is_migrated = migrated::has_guard(catalogue, lock.namespace, name);
+    if !is_migrated {
+        output.notes.extend(source.not_found.clone());
+        output.notes.extend(migrated::other_locks_note(catalogue));
+    }
 
     let apply = format!("{} apply --filename manifests", choices.kubectl());
     if !lock.is_critical() {
@@ -53,7 +60,7 @@ pub(crate) fn plan(
     }
 
     let framework = Framework::detect(source);
-    let proposal = if choices.triggers {
+    let proposal = if choices.triggers && !is_migrated {
         let usual = exceptions::usual(framework, choices.database_type.dialect());
         propose_for_application(catalogue, choices, usual)?
     } else {
@@ -94,10 +101,24 @@ pub(crate) fn plan(
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
 
     lock.declare(facts, &lines, &mut output)?;
-    add_changes(source, framework, &lock, choices.database_type, &mut output);
+    if is_migrated {
+        migrated::add_hand_over(&lock, boundary.name, choices, &mut output);
+    } else {
+        output.advice = first_advice(source);
+        add_changes(source, framework, &lock, choices, &mut output);
+    }
 
-    add_steps(&lock, &boundary, &apply, choices, &mut output);
+    add_steps(&lock, &boundary, &apply, is_migrated, choices, &mut output);
     Ok(output)
+}
+
+/// What to try before the fence.
+fn first_advice(source: &SourceLock) -> Vec<String> {
+    let alternative = source.is_row.then(|| {
+        format!("This lock is a row, so you may not need these files: {CONDITIONAL_UPDATE_ADVICE}.")
+    });
+    let drill = format!("{DRILL_FIRST_ADVICE}. See fencedlock drill --help.");
+    alternative.into_iter().chain([drill]).collect()
 }
 
 /// Adds the steps from applying the manifests, with the command `apply`, to mode Enforce.
@@ -105,12 +126,17 @@ fn add_steps(
     lock: &PlannedLock<'_>,
     boundary: &Boundary<'_>,
     apply: &str,
+    is_migrated: bool,
     choices: &Choices,
     output: &mut GeneratedFiles,
 ) {
     let namespace = lock.namespace;
     output.step(
-        "Apply the manifests, and wait for the guard: without it, the library fails before it acquires the lock.",
+        if is_migrated {
+            "Apply the manifests, and wait until the operator has adopted the guard."
+        } else {
+            "Apply the manifests, and wait for the guard: without it, every hold fails."
+        },
         format!(
             "{apply} && {} wait writeboundary/{} --namespace {namespace} --for condition=GuardInstalled --timeout 5m",
             choices.kubectl(),
@@ -118,7 +144,12 @@ fn add_steps(
         ),
     );
 
-    if boundary.mode == GuardMode::Enforce {
+    if is_migrated {
+        output.step(
+            "The next work under the lock ends the verdict Unproven.",
+            lock.status_command(choices),
+        );
+    } else if boundary.mode == GuardMode::Enforce {
         output.step(
             "Change the code, and deploy it. The first work under the lock ends the verdict Unproven.",
             lock.status_command(choices),
@@ -239,9 +270,16 @@ fn add_changes(
     source: &SourceLock,
     framework: Option<Framework>,
     lock: &PlannedLock<'_>,
-    database: DatabaseType,
+    choices: &Choices,
     output: &mut GeneratedFiles,
 ) {
+    let database = choices.database_type;
+    let full_name = format!("{}/{}", lock.namespace, lock.name);
+
+    output.notes.extend(
+        (!choices.triggers)
+            .then(|| "To generate the files with triggers, pass --triggers.".to_owned()),
+    );
     if source.fenceable == Fenceable::Unknown {
         output.notes.push(format!(
             "The project shows no database client, so {} is assumed. If it writes to another store, these files fence nothing.",
@@ -257,11 +295,7 @@ fn add_changes(
         return;
     };
 
-    output.changes = framework.changes(
-        source,
-        database,
-        &format!("{}/{}", lock.namespace, lock.name),
-    );
+    output.changes = framework.changes(source, database, &full_name);
 
     if source.library != "ShedLock" {
         output.notes.extend(source.wrapper.iter().map(|wrapper| {
@@ -275,19 +309,55 @@ fn add_changes(
         }
     }
 
+    output
+        .notes
+        .extend(lock_note(source, framework, &full_name));
     output.notes.extend([
         "Write a job's completion record, such as its status or its last run, inside the hold, and also when the job \
          fails. Otherwise a former owner can overwrite its successor's record, and the job runs again. Put writes that \
          belong together into one transaction, because ownership can be lost between two."
             .to_owned(),
-        format!(
-            "Tests and laptops have no guard. There, and only there, set {}, which keeps the lock and skips the fence.",
-            framework.off_setting()
-        ),
+        tests_note(framework, database, &full_name),
         "A replica without the library takes no fence and sends no claim, so the lock is protected once the last one \
          has stopped. spec.expectClaimsEvery detects a rollback to such a version."
             .to_owned(),
     ]);
+}
+
+/// The note for the kind of the lock, if it needs one.
+fn lock_note(source: &SourceLock, framework: Framework, lock: &str) -> Option<String> {
+    if source.is_row {
+        return Some(format!(
+            "A fence stops a former owner only once its key is taken again. Wherever the application cancels a job or \
+             resets its lock, also call {}. If a worker has picked its rows before the hold, give the hold a lock that \
+             only checks that the row is still this acquisition's.",
+            framework.revoke_call().replace("@lock@", lock)
+        ));
+    }
+
+    // ShedLock lets one worker run a job, so it never waits.
+    (source.library != "ShedLock").then(|| {
+        format!(
+            "If every worker waits for this lock and takes its turn, {}, which keeps the lock fair. Never do that for a \
+             lock that lets only one worker run a job.",
+            framework.waiting_declaration()
+        )
+    })
+}
+
+/// The note about the databases that the operator does not manage.
+fn tests_note(framework: Framework, database: DatabaseType, lock: &str) -> String {
+    let off = framework.off_setting();
+    match database {
+        DatabaseType::Postgres => format!(
+            "Tests and laptops have no operator. To give them a guard, {}. Without PostgreSQL, and only there, set {off}, \
+             which keeps the lock and skips the fence.",
+            framework.installation().replace("@lock@", lock)
+        ),
+        DatabaseType::MySql => format!(
+            "Tests and laptops have no guard. There, and only there, set {off}, which keeps the lock and skips the fence."
+        ),
+    }
 }
 
 fn listed(names: &[String]) -> String {

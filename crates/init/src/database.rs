@@ -463,7 +463,7 @@ fn transaction_notes(Proposal { writer, exempt, .. }: &Proposal) -> Vec<String> 
         "A former owner's checked transactions are refused, but a write that bypasses the library is admitted (limit \
          UnclaimedWritesPass). spec.riskAcceptance accepts that for a year, and applying it needs the permission \
          acceptrisk. RiskAccepted with FENCED Partly is the normal result. Only workers with a role of their own can \
-         reach Enforced: for them, pass --triggers."
+         reach Enforced, with triggers."
             .to_owned(),
     ];
 

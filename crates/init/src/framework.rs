@@ -95,6 +95,48 @@ impl Framework {
         }
     }
 
+    /// How the application installs the guard of `@lock@` on PostgreSQL.
+    pub(super) const fn installation(self) -> &'static str {
+        match self {
+            Self::Django => {
+                r#"add fencedlock.django.InstallGuard("@lock@") to the operations of a migration"#
+            }
+            Self::SqlAlchemy => r#"call fencedlock.alembic.install_guard("@lock@") in a migration"#,
+            Self::Python | Self::SpringBoot | Self::Java | Self::Node => {
+                r#"call fences.install("@lock@") at start-up"#
+            }
+            Self::Go => r#"call fences.Install(ctx, "@lock@", "") at start-up"#,
+            Self::Rails => r#"call install_fencedlock_guard "@lock@" in a migration"#,
+            Self::Ruby => r#"call Fencedlock.install("@lock@") at start-up"#,
+            Self::Rust => r#"call fencedlock::postgres::install(&db, "@lock@", None) at start-up"#,
+        }
+    }
+
+    /// The call that voids the claims of a key of `@lock@`.
+    pub(super) const fn revoke_call(self) -> &'static str {
+        match self {
+            Self::Django => r#"fences().revoke("@lock@", KEY)"#,
+            Self::SqlAlchemy | Self::Python | Self::SpringBoot | Self::Java | Self::Node => {
+                r#"fences.revoke("@lock@", KEY)"#
+            }
+            Self::Go => r#"fences.Revoke(ctx, "@lock@", KEY)"#,
+            Self::Rails | Self::Ruby => r#"Fencedlock.revoke("@lock@", KEY)"#,
+            Self::Rust => r#"fencedlock::postgres::revoke(&mut db, "@lock@", KEY)"#,
+        }
+    }
+
+    /// How the application declares a waiting lock that the library does not recognise.
+    pub(super) const fn waiting_declaration(self) -> &'static str {
+        match self {
+            Self::Django | Self::SqlAlchemy | Self::Python => "pass waits=True to the hold",
+            Self::SpringBoot | Self::Java => "pass Waiting.of(LOCK) to the hold",
+            Self::Go => "pass fencedlock.Waiting(LOCK) to the hold",
+            Self::Rails | Self::Ruby => "pass waits: true to the hold",
+            Self::Node => "pass { waits: true } as the hold's last argument",
+            Self::Rust => "return true from its method waits",
+        }
+    }
+
     /// How one call that locks several names gets their fences.
     const fn several_keys(self) -> &'static str {
         match self {
@@ -136,6 +178,7 @@ impl Framework {
                     .to_owned(),
             ),
             ("SQLSTATE", "a function that returns the code of the driver's error, if it has one".to_owned()),
+            ("RESULT", "the Result of the code under the lock, whose error type implements From<FenceError>".to_owned()),
             ("WORK", "the code under the lock, including its reads".to_owned()),
         ];
 
@@ -398,6 +441,10 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
         r#"fencedlock = { path = "CLONE", default-features = false, features = ["postgres"] }"#,
     );
     const HOLD: &str = r#"let fence = fencedlock::postgres::Fence::hold(&mut db, "@lock@", KEY, &mut LOCK).await?;"#;
+    const END: Line = (
+        "Before releasing the lock, also if the work has failed",
+        "let result = fence.end(&mut db, RESULT).await;",
+    );
 
     match first_mentioned(
         source,
@@ -410,6 +457,7 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
                 "To begin each transaction under the lock",
                 "let transaction = fence.transaction(&mut db).await?;",
             ),
+            END,
         ],
         Some(_) => vec![
             CRATE,
@@ -421,6 +469,7 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
                 "First in each transaction under the lock. Only the writes of such a transaction are fenced",
                 "fence.check(RUN, SQLSTATE).await?;",
             ),
+            END,
         ],
     }
 }
@@ -428,7 +477,10 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
 fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
     const INJECT: &str = "In the constructor's parameters, in @file@";
     const PROPERTY: Line = ("In application.properties", "fencedlock.lock=@lock@");
-    const HOLD: Line = (AT_CALL, "try (var fence = locks.hold(KEY)) { WORK }");
+    const HOLD: Line = (
+        AT_CALL,
+        "try (var fence = locks.hold(KEY)) { WORK; fence.complete(); }",
+    );
     const WRAP: Line = (
         "Around the connection pool, for everything that uses it",
         "DataSource dataSource = new dev.fencedlock.FencedDataSource(pool);",
@@ -462,7 +514,7 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
             (INJECT, "dev.fencedlock.Fences fences"),
             (
                 AT_CALL,
-                r#"try (var fence = fences.hold("@lock@", KEY, LOCK)) { WORK }"#,
+                r#"try (var fence = fences.hold("@lock@", KEY, LOCK)) { WORK; fence.complete(); }"#,
             ),
         ],
         (false, "ShedLock") => vec![
@@ -474,14 +526,14 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
             ),
         ],
         (false, "Redisson") => hold(
-            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, RedissonLocks.of(redisson.getLock(KEY)))) { WORK }"#,
+            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, RedissonLocks.of(redisson.getLock(KEY)))) { WORK; fence.complete(); }"#,
         ),
         (false, "Spring Integration LockRegistry") => hold(
-            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, JdkLocks.of(registry.obtain(KEY)))) { WORK }"#,
+            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, JdkLocks.of(registry.obtain(KEY)))) { WORK; fence.complete(); }"#,
         ),
-        (false, _) => {
-            hold(r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, LOCK)) { WORK }"#)
-        }
+        (false, _) => hold(
+            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, LOCK)) { WORK; fence.complete(); }"#,
+        ),
     }
 }
 
@@ -591,7 +643,26 @@ fn node_driver(source: &SourceLock) -> Option<&'static str> {
     )
 }
 
-/// Only node-postgres and the frameworks that are tested on it are fenced automatically. The others need `check`.
+/// Whether the library sees every statement of the driver: node-postgres, or postgres.js from version 4.
+fn has_instrumented_driver(source: &SourceLock) -> bool {
+    let postgres_js = source.files.iter().find_map(|(name, text)| {
+        let (_, version) = text
+            .split_once("\"postgres\":")
+            .filter(|_| name == "package.json")?;
+        let version = version.trim_start_matches([' ', '"', '^', '~']);
+        Some(version.split(['.', '"']).next()?.parse::<u32>())
+    });
+
+    postgres_js.map_or_else(
+        || {
+            first_mentioned(source, &["\"postgres\"", "'postgres'", "\"pg\"", "'pg'"])
+                .is_some_and(|name| name.contains("pg"))
+        },
+        |major| major.is_ok_and(|major| major >= 4),
+    )
+}
+
+/// A driver whose statements the library does not see needs `check`.
 fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
     let (set_up, hold) = node_set_up_and_hold(source, database);
     vec![
@@ -611,23 +682,31 @@ fn node_set_up_and_hold(source: &SourceLock, database: DatabaseType) -> (Line, L
         "Once, with your Knex or Sequelize instance, or TypeORM's DataSource",
         NODE_FENCES,
     );
+    const HOLD: Line = (
+        AT_CALL,
+        r#"await fences.hold("@lock@", KEY, LOCK, async () => { WORK });"#,
+    );
+    const DRIZZLE_POOL: Line = (
+        "Once, with a Drizzle database that has a pool",
+        "const fences = fencedlock.fences(db.$client);",
+    );
+    const POSTGRES_JS: Line = (
+        "Once, with your instance of postgres.js",
+        "const fences = fencedlock.fences(sql);",
+    );
 
+    let is_instrumented = database == DatabaseType::Postgres && has_instrumented_driver(source);
     match (database, node_driver(source)) {
         (_, Some(PRISMA)) => (
             (
-                "Once, with a PrismaClient that has @prisma/adapter-pg",
+                "Once, directly after new PrismaClient({ adapter }). It fences that client, so no write has to change",
                 "const fences = fencedlock.fences(prisma);",
             ),
-            (
-                WITH_CHECK,
-                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => prisma.$transaction((tx) => check((sql) => tx.$executeRawUnsafe(sql), async () => { WORK })));"#,
-            ),
+            HOLD,
         ),
+        (_, Some(DRIZZLE)) if is_instrumented => (DRIZZLE_POOL, HOLD),
         (_, Some(DRIZZLE)) => (
-            (
-                "Once, with a Drizzle database that has a pool",
-                "const fences = fencedlock.fences(db.$client);",
-            ),
+            DRIZZLE_POOL,
             (
                 WITH_CHECK,
                 r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction((tx) => check((text) => tx.execute(text), async () => { WORK })));"#,
@@ -643,11 +722,9 @@ fn node_set_up_and_hold(source: &SourceLock, database: DatabaseType) -> (Line, L
                 r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction().execute((trx) => check((text) => sql.raw(text).execute(trx), async () => { WORK })));"#,
             ),
         ),
+        (_, Some("\"postgres\"" | "'postgres'")) if is_instrumented => (POSTGRES_JS, HOLD),
         (DatabaseType::Postgres, Some("\"postgres\"" | "'postgres'")) => (
-            (
-                "Once, with your instance of postgres.js",
-                "const fences = fencedlock.fences(sql);",
-            ),
+            POSTGRES_JS,
             (
                 WITH_CHECK,
                 r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => sql.begin((tx) => check((text) => tx.unsafe(text), async () => { WORK })));"#,
@@ -658,10 +735,7 @@ fn node_set_up_and_hold(source: &SourceLock, database: DatabaseType) -> (Line, L
                 "Once, with your pg.Pool, Knex or Sequelize instance, or TypeORM's DataSource. Any other library also needs check in each transaction",
                 NODE_FENCES,
             ),
-            (
-                AT_CALL,
-                r#"await fences.hold("@lock@", KEY, LOCK, async () => { WORK });"#,
-            ),
+            HOLD,
         ),
         (DatabaseType::MySql, Some("knex")) => (
             FRAMEWORK,

@@ -3,7 +3,8 @@
 //! `gather` reads objects from files or a cluster, and `facts` extracts what concerns the workload. Start
 //! with [`plan()`], which is pure: it turns those facts and the user's `choices` into the `output`, or into the
 //! next question. `controller` handles a workload that elects a leader. `application` handles a lock in its
-//! code, which `source` finds; `framework` has the lines to add. `command` handles any other workload, with
+//! code, which `source` finds; `framework` has the lines to add, and `migrated` adopts a guard that a migration has
+//! installed. `command` handles any other workload, with
 //! `patch`. The last two use `rbac` and `database`; `tables` and `exceptions` propose the tables and roles.
 //! `grants` and `bypasses` write parts of the checklist. `dialect`
 //! describes each type of SQL database, and `redis` replaces `database` for keys in Redis.
@@ -25,6 +26,7 @@ mod framework;
 pub mod gather;
 mod grants;
 mod lock;
+mod migrated;
 mod missing;
 mod output;
 mod patch;

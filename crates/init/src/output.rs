@@ -20,6 +20,8 @@ const PRINTED_STEPS: usize = 3;
 pub struct GeneratedFiles {
     /// The relative path and the content of each file.
     pub files: Vec<(&'static str, String)>,
+    /// What to consider before using the files at all.
+    pub(super) advice: Vec<String>,
     /// What was decided for the user, or needs attention.
     pub notes: Vec<String>,
     /// What `roles.sql` grants.
@@ -36,7 +38,7 @@ impl GeneratedFiles {
 
     /// The notes and steps, in Markdown.
     pub fn instructions(&self) -> String {
-        let mut text = String::from("Review these files:\n\n");
+        let mut text = self.advice_paragraphs() + "Review these files:\n\n";
         // Writing to a String cannot fail.
         for (path, _) in &self.files {
             let _ = writeln!(text, "- {path}");
@@ -82,9 +84,10 @@ impl GeneratedFiles {
         }
 
         let mut text = format!(
-            "Wrote to the directory {} and changed nothing else.\n\
+            "{}Wrote to the directory {} and changed nothing else.\n\
              Read its {README} first. It has {contents}.\n\n\
              Then, in that directory:\n{}",
+            self.advice_paragraphs(),
             directory.display(),
             numbered(next)
         );
@@ -92,6 +95,13 @@ impl GeneratedFiles {
             let _ = writeln!(text, "\n{README} has {}.", plural(later.len(), "more step"));
         }
         text
+    }
+
+    fn advice_paragraphs(&self) -> String {
+        self.advice
+            .iter()
+            .flat_map(|advice| [advice.as_str(), "\n\n"])
+            .collect()
     }
 
     /// Writes the files and a README with the instructions. Writes nothing if one of them exists.

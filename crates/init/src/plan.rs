@@ -8,6 +8,7 @@ use super::{
     command, controller,
     error::{Flag, InitError},
     facts::WorkloadFacts,
+    migrated,
     output::GeneratedFiles,
     redis,
 };
@@ -24,7 +25,12 @@ pub fn plan(
     } else if let Some((namespace, lease)) = election(facts, choices)? {
         controller::plan(facts, choices, namespace, lease)?
     } else {
-        command::plan(facts, catalogue, choices)?
+        let name = choices.lock.as_deref().unwrap_or(&facts.id.name);
+        migrated::refuse_without_source(catalogue, &facts.id.namespace, name)?;
+
+        let mut output = command::plan(facts, catalogue, choices)?;
+        output.notes.extend(migrated::other_locks_note(catalogue));
+        output
     };
 
     output.notes.extend(

@@ -74,6 +74,8 @@ pub struct SourceLock {
     pub name: Option<String>,
     pub(super) library: String,
     pub token: TokenKind,
+    /// Whether the lock, or a possible lock at its place, is a row that the application's own statements write.
+    pub(super) is_row: bool,
     /// `None` for a language that the audit does not read.
     pub(super) language: Option<Language>,
     clients: StoreClients,
@@ -154,6 +156,7 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
         name: None,
         library: "the application's own lock".to_owned(),
         token: TokenKind::None,
+        is_row: false,
         language,
         clients,
         fenceable: Fenceable::in_source(language, clients, None, database),
@@ -198,8 +201,18 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
     }
 
     Ok(SourceLock {
+        is_row: has_possible_row(&found, &canonical, place.line),
         not_found: Some(not_found(place, found.sites.iter().filter(is_in_file))),
         ..unknown
+    })
+}
+
+/// Whether a line may take a lock row. The user has confirmed it by naming the line.
+fn has_possible_row(found: &SourceLocks, canonical: &Path, line: u32) -> bool {
+    let rows = found.possible.iter().filter(|possible| possible.is_row());
+    rows.flat_map(|possible| &possible.sites).any(|site| {
+        site.place.line == line
+            && fs::canonicalize(&*site.place.file).is_ok_and(|file| file == canonical)
     })
 }
 
@@ -257,6 +270,7 @@ fn with_calls<'a>(
         clients: site.clients,
         library: site.api.library.to_string(),
         token: site.api.token,
+        is_row: site.api.is_row(),
         declared_by: site.declared_by.as_ref().map(ToString::to_string),
         references: references.into_iter().collect(),
         ..lock

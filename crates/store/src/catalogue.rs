@@ -10,6 +10,8 @@ pub struct Catalogue {
     pub readers: Vec<String>,
     /// The application's schema that the URL names, on a server whose `tables` are those of all applications.
     pub named_schema: Option<String>,
+    /// The locks, as `namespace/name`, whose guard a worker library's migration has installed.
+    pub migrated_locks: Vec<String>,
 }
 
 impl Catalogue {

@@ -50,6 +50,7 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
         administrators,
         readers: Vec::new(),
         named_schema,
+        migrated_locks: Vec::new(),
     })
 }
 

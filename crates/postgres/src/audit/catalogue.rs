@@ -29,6 +29,12 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let readers = session
         .query(include_str!("../queries/catalogue_readers.sql"), &[&SCHEMA])
         .await?;
+    let migrated_locks = session
+        .query(
+            include_str!("../queries/catalogue_migrated_locks.sql"),
+            &[&SCHEMA],
+        )
+        .await?;
 
     let needs_exemption = |row: &&Row| {
         let has = |column: &str| row.get::<_, bool>(column);
@@ -45,6 +51,7 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
             .map(|row| row.get("name"))
             .collect(),
         readers: readers.iter().map(|row| row.get("name")).collect(),
+        migrated_locks: migrated_locks.iter().map(|row| row.get("name")).collect(),
     })
 }
 

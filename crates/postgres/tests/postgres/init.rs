@@ -1,8 +1,9 @@
 //! `fencedlock init` on a managed service, whose administrator is no superuser. tests/cluster/init.rs runs its
 //! `database.sh`.
 
-use std::{fs, process::Command};
+use std::{fs, path::Path, process::Command};
 
+use fencedlock_client::postgres::install;
 use fencedlock_core::api::GuardMode;
 use fencedlock_test_servers::{BackendExt, FindingsExt, postgres::*};
 use fencedlock_testkit::{program, repository};
@@ -12,15 +13,14 @@ use serde_json::{Value, json};
 type Generated = (Value, String, String);
 
 fn init(url: Option<&str>, flags: &str) -> Result<Generated, String> {
-    let directory = tempfile::tempdir().unwrap();
+    init_in(tempfile::tempdir().unwrap().path(), url, flags)
+}
+
+fn init_in(directory: &Path, url: Option<&str>, flags: &str) -> Result<Generated, String> {
     let pod = json!({"containers": [{"name": "job", "image": "postgres", "command": ["psql"]}]});
     let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": {"template": {"spec": pod}}});
-    fs::write(directory.path().join("job.json"), job.to_string()).unwrap();
-    fs::write(
-        directory.path().join("job.py"),
-        "with redis.lock('bill'): pass\n",
-    )
-    .unwrap();
+    fs::write(directory.join("job.json"), job.to_string()).unwrap();
+    fs::write(directory.join("job.py"), "with redis.lock('bill'): pass\n").unwrap();
     let mut command = Command::new(program());
     command.args("init job/a -f job.json -o . --class CorrectnessCritical --purpose p".split(' '));
     command.args((!flags.contains("--source")).then_some("--image=i"));
@@ -29,13 +29,13 @@ fn init(url: Option<&str>, flags: &str) -> Result<Generated, String> {
         .envs(url.map(|url| ("FENCEDLOCK_DATABASE_URL", url)));
     let output = command
         .args(flags.split(' '))
-        .current_dir(&directory)
+        .current_dir(directory)
         .output()
         .unwrap();
     if !output.status.success() {
         return Err(String::from_utf8(output.stderr).unwrap());
     }
-    let read = |name: &str| fs::read_to_string(directory.path().join(name)).unwrap();
+    let read = |name: &str| fs::read_to_string(directory.join(name)).unwrap();
     let boundary: Value =
         serde_saphyr::from_str(read("manifests/lock.yaml").split_once("\n---\n").unwrap().1)
             .unwrap();
@@ -282,4 +282,73 @@ async fn an_existing_lock_starts_enforcing_only_if_no_login_could_be_refused() {
     }
     let (spec, ..) = init(Some(&url), &format!("{flags} --table orders,shedlock")).unwrap();
     assert_eq!(spec["sharedTables"][1]["name"], "shedlock");
+}
+
+#[tokio::test]
+async fn the_guard_of_a_migration_is_handed_to_the_operator_with_its_keys() {
+    let server = Server::start("init-migrated", &[]);
+    let root = connect(&server.url("postgres", "postgres")).await;
+    root.batch_execute("create role shop login password 'shop'")
+        .await
+        .unwrap();
+    root.batch_execute("create database shop owner shop")
+        .await
+        .unwrap();
+    let url = server.url("postgres", "shop");
+    let admin = connect(&url).await;
+    let application = connect(&server.url("shop", "shop")).await;
+    application
+        .batch_execute("create table orders (id int)")
+        .await
+        .unwrap();
+    install(&application, "default/a", None).await.unwrap();
+    let take = "select fencedlock.take_checked('default/a', fencedlock.ticket('default/a'), '1')";
+    let claim = text(&application, take).await;
+    let flags = "--source job.py:1 --accepted-by team --operator-role op";
+
+    let error = init(Some(&url), "--writer-role shop").unwrap_err();
+    assert!(error.contains("pass --source"), "{error}");
+    let (.., other) = init(Some(&url), &format!("{flags} --lock b")).unwrap();
+    assert!(
+        other.contains("a guard for default/a, and none for this lock")
+            && !other.contains("hand-over"),
+        "{other}"
+    );
+    let (spec, _, checklist) = init(Some(&url), &format!("{flags} --triggers")).unwrap();
+    assert!(
+        spec["transactions"] == json!({}) && checklist.contains("--triggers has no effect"),
+        "{checklist}"
+    );
+
+    let directory = tempfile::tempdir().unwrap();
+    let (spec, sql, checklist) = init_in(directory.path(), Some(&url), flags).unwrap();
+    assert!(checklist.contains("needs no further change"), "{checklist}");
+    for advice in ["Change the code", "FENCEDLOCK_FENCING", "--triggers"] {
+        assert!(!checklist.contains(advice), "{checklist}");
+    }
+
+    let step = checklist
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("fencedlock guard print "));
+    let (arguments, _) = step.unwrap().split_once(" > hand-over.sql").unwrap();
+    let printed = Command::new(program())
+        .args(["guard", "print"])
+        .args(arguments.split(' '))
+        .current_dir(&directory)
+        .output()
+        .unwrap();
+    assert!(printed.status.success(), "{printed:?}");
+    admin.batch_execute(&sql).await.unwrap();
+    admin
+        .batch_execute(&String::from_utf8(printed.stdout).unwrap())
+        .await
+        .unwrap();
+
+    assert_eq!(spec["writerRoles"], json!(["shop"]));
+    let owned = "select count(*) from pg_proc where pronamespace = 'fencedlock'::regnamespace and proowner = 'shop'::regrole";
+    assert_eq!(text(&admin, owned).await, "0");
+    let enter = format!("select fencedlock.enter('{claim}')");
+    assert_eq!(sqlstate(&application, &enter).await, "ok");
+    text(&application, take).await;
+    assert_eq!(sqlstate(&application, &enter).await, "FL002");
 }
