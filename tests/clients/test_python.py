@@ -10,19 +10,24 @@ from pathlib import Path
 import pytest
 import servers
 from languages.python import drivers
-from libraries import Libraries
-from servers import Postgres
+from libraries import Libraries, build
+from servers import CLIENTS, Postgres
 
 
-def run_program(program: str, libraries: Libraries, **settings: object) -> None:
+def run_program(program: str, libraries: Libraries, python: object = sys.executable, **settings: object) -> None:
     inherited = {name: value for name, value in os.environ.items() if name != "FENCEDLOCK_FENCING"}
     environment = {"PYTHONPATH": f"{libraries.python_path}:{drivers('current')}"} | {name: str(value) for name, value in settings.items()}
-    servers.run(sys.executable, Path(__file__).parent / f"programs/python/{program}.py", env=inherited | environment, timeout=servers.TIMEOUT)
+    servers.run(python, Path(__file__).parent / f"programs/python/{program}.py", env=inherited | environment, timeout=servers.TIMEOUT)
 
 
 @pytest.mark.parametrize("program", ["django_tests", "other_drivers"])
 def test_program(program: str, libraries: Libraries, postgres: Postgres) -> None:
     run_program(program, libraries, DATABASE_PORT=postgres.port)
+
+
+def test_migrations(libraries: Libraries, postgres: Postgres) -> None:
+    build("migrations")
+    run_program("guard_migrations", libraries, CLIENTS / "migrations/bin/python", DATABASE_PORT=postgres.port)
 
 
 @pytest.mark.on_mysql
@@ -31,7 +36,7 @@ def test_program(program: str, libraries: Libraries, postgres: Postgres) -> None
     [
         *((program, "triggers") for program in ["lock_forms", "late_writes", "explicit_check", "no_harm"]),
         *((program, "checked") for program in ["late_writes", "explicit_check", "checked_transactions"]),
-        ("ordinary_code", "checked"),
+        *((program, "checked") for program in ["ordinary_code", "other_connections"]),
     ],
 )
 def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureRequest, libraries: Libraries, redis_ports: list[int]) -> None:

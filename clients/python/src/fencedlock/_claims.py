@@ -79,7 +79,8 @@ def enter(scope: Scope) -> None:
 def leave(scope: Scope) -> None:
     scope.ended = True
     _running.discard(scope)
-    scopes.set(tuple(other for other in scopes.get() if other is not scope))
+    for variable in (scopes, _retained):
+        variable.set(tuple(other for other in variable.get() if other is not scope))
 
 
 def active() -> list[Scope]:

@@ -8,7 +8,7 @@ from . import _claims, _sql, _unfenced
 
 # Unlike to_regprocedure, these need no privilege.
 _FUNCTIONS = "from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace and n.nspname = 'fencedlock'"
-_FIND_ENTER = f"select coalesce(string_agg(p.proname::text, ' '), '') {_FUNCTIONS} where p.proname in ({{}})"
+_FIND_ENTER = f"select coalesce(string_agg(p.proname::text, ' '), '') {_FUNCTIONS} where p.proname in ('enter', {{}})"
 _HAS_TRIGGERS = f"""select exists (select {_FUNCTIONS}
   left join pg_catalog.pg_proc j on j.pronamespace = n.oid and j.proname = (left(p.proname, -5) || 'judge')::name
  where exists (select from pg_catalog.pg_trigger t where t.tgfoid = p.oid and t.tgenabled <> 'D')
@@ -16,7 +16,7 @@ _HAS_TRIGGERS = f"""select exists (select {_FUNCTIONS}
 
 # The functions that each database has, by its address. A call of one that was dropped fails.
 _found: dict[Hashable, set[str]] = {}
-# The claims for which a connection has last found none. A guard can be installed at any time, so a new claim asks again.
+# The claims for which a connection need not look again. A guard can be installed at any time, so a new claim asks again.
 _missing: WeakKeyDictionary[Any, set[str]] = WeakKeyDictionary()
 
 
@@ -36,7 +36,8 @@ class Database(NamedTuple):
         unknown = {claim for claim in claims if enter_function(claim) not in found}
         if unknown and may_ask and not unknown <= _missing.get(self.connection, set()):
             found.update((await self.ask(_FIND_ENTER.format(", ".join({f"'{enter_function(claim)}'" for claim in unknown})))).split())
-            _missing[self.connection] = {claim for claim in unknown if enter_function(claim) not in found}
+            # In a database with other guards, this lock's may have been purged for a reinstallation.
+            _missing[self.connection] = {claim for claim in unknown if enter_function(claim) not in found and not ("enter" in found and _sql.checked(claim))}
         return [claim for claim in claims if enter_function(claim) in found]
 
     async def require_guard(self, scope: _claims.Scope) -> None:

@@ -7,8 +7,11 @@ from . import _reads
 
 _MAX_CACHED_LENGTH = 4096
 
+# Comments remain in the code after a literal without a certain end.
+_BLANK = r"(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*+"
+_SEPARATOR = re.compile(f";{_BLANK}")
 _TRANSACTION_CONTROL = re.compile(
-    r"^\s*(begin|start|end)\b|(^|;)\s*((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)", re.IGNORECASE
+    rf"^\s*(begin|start|end)\b|(^|;){_BLANK}((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)", re.IGNORECASE
 )
 _END_IN_THE_MIDDLE = re.compile(r"(^|;)\s*(end|prepare\s+transaction)\b[^;]*;\s*\S", re.IGNORECASE)
 # The END of such a function's body looks like a statement.
@@ -17,6 +20,7 @@ _MAINTENANCE = re.compile(
     r"\s*(vacuum|reindex|(create|drop)\s+(unique\s+)?index|alter\s+table\b[^;]*\bdetach\s+partition\b[^;]*\bconcurrently)\b[^;]*;?\s*", re.IGNORECASE
 )
 _WRITE = re.compile(r"(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s", re.IGNORECASE)
+_UNDOING = re.compile(rf"(^|;){_BLANK}(commit|end|abort|rollback|prepare|reset|discard|set\s+(\w+\s+)?fencedlock)\b", re.IGNORECASE)
 
 # These are for the first words of a statement, in lower case with single spaces.
 _PLAIN = re.compile(r"\(|(select|insert|update|delete|merge|with|values|table)\b")
@@ -25,7 +29,6 @@ _BEFORE_SNAPSHOT = re.compile(r"lock\b|set (local |session )?transaction")
 _COMMIT = re.compile(r"(commit|end|prepare transaction)\b")
 _ENDING = re.compile(rf"{_COMMIT.pattern}|(abort|rollback)\b(?!( work| transaction)? to\b)")
 _ROLLBACK_TO = re.compile(r"rollback( work| transaction)? to\b ?(savepoint\b ?)?(?P<name>.*)")
-_UNDOING = re.compile(rf"{_ENDING.pattern}|(rollback|reset|discard|set (local |session )?fencedlock)\b")
 
 _NOT_IN_NAME = r"(?<![0-9A-Za-z_$\x80-\U0010ffff])"
 _QUOTE_START = re.compile(rf"""--|/\*|['"]|{_NOT_IN_NAME}(?:[eE]'|\$(?:[A-Za-z_\x80-\U0010ffff][0-9A-Za-z_\x80-\U0010ffff]*+)?\$)""")
@@ -44,19 +47,19 @@ class Statement:
 
     def __init__(self, text: str) -> None:
         self._code = _code(text)
-        parts = [" ".join(words[:6]).lower() for part in self._code.split(";") if (words := part.split(maxsplit=6))]
-        first, is_single = parts[0] if parts else "", len(parts) == 1
+        parts = [" ".join(words[:6]).lower() for part in _SEPARATOR.split(self._code) if (words := part.split(maxsplit=6))]
+        first = parts[0] if parts else ""
         end = next((index for index, part in enumerate(parts) if _ENDING.match(part)), len(parts))
 
         # One query or write, which cannot end its transaction.
-        self.is_plain = is_single and bool(_PLAIN.match(first))
+        self.is_plain = ";" not in self._code.rstrip("; \t\r\n") and bool(_PLAIN.match(first))
         # False if it neither reads nor writes a table before its transaction ends.
         self.has_query = not all(map(_WITHOUT_QUERY.match, parts[:end]))
         # It may fire deferred triggers.
         self.completes_writes = any(_COMMIT.match(part) or part.startswith("set constraints") for part in parts)
-        self.is_ending = is_single and end == 0
+        self.is_ending = len(parts) == 1 and end == 0
         # The server may have forgotten the claims afterwards.
-        self.may_undo_check = any(map(_UNDOING.match, parts))
+        self.may_undo_check = not self.is_plain and bool(_UNDOING.search(self._code))
         # It must precede the transaction's first query.
         self.precedes_snapshot = bool(_BEFORE_SNAPSHOT.match(first))
         # It continues after a rollback to a savepoint that may be older than the check.

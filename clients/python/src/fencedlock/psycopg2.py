@@ -164,8 +164,10 @@ def _fenced(cursor_factory: object) -> Any:
 class Connection(extensions.connection):  # type: ignore[misc]
     """A `connection_factory` whose cursors send the current claims with each statement, whatever their class."""
 
-    def cursor(self, name: str | None = None, cursor_factory: Any = None, *args: Any, **kwargs: Any) -> Any:
-        return super().cursor(name, _fenced(cursor_factory or self.cursor_factory), *args, **kwargs)
+    def cursor(self, name: str | None = None, cursor_factory: Any = None, withhold: bool = False, scrollable: bool | None = None, **kwargs: Any) -> Any:
+        # After `install`, the application's class may have a default of its own.
+        fenced = _fenced(cursor_factory or self.cursor_factory or type(super().cursor()))
+        return super().cursor(name, cursor_factory=fenced, withhold=withhold, scrollable=scrollable, **kwargs)
 
     def commit(self) -> None:
         self._check_before_commit()

@@ -90,6 +90,43 @@ class Postgres(Guarded):
             other.commit()
         self.assertEqual(len(self.rows()), 2)
 
+    def test_a_statement_that_travels_with_its_check_has_the_drivers_results(self) -> None:
+        def results(connection: Any) -> list[object]:
+            cursor, seen = connection.cursor(), []
+            for statement, values in [("select %s::int, '100%%'", [7]), (b"select '100%'", None), ("select 1 / %s", [0]), ("select %s", [object()])]:
+                try:
+                    cursor.execute(statement, values)
+                    seen.append((cursor.rowcount, cursor.statusmessage, getattr(cursor, "query", None), cursor.fetchall()))
+                except Exception as error:
+                    seen.append(type(error))
+            return seen
+
+        other = self.enterContext(closing(psycopg2.connect(URL, connection_factory=fencedlock.psycopg2.Connection)))
+        other.autocommit = True
+        expected = [results(self.database), results(other)]
+        with self.hold(require_check=True):
+            self.assertEqual([results(self.database), results(other)], expected)
+            self.assertEqual(self.database.execute("select %s::int", [7], binary=True, prepare=True).fetchall(), [(7,)])
+
+    def test_a_statement_that_the_driver_rejects_does_not_count_as_checked(self) -> None:
+        for database in [self.connect(cursor_factory=fencedlock.psycopg.Cursor), psycopg2.connect(URL, connection_factory=fencedlock.psycopg2.Connection)]:
+            with closing(database), self.lost_hold():
+                database.cursor().execute("select 1")
+                self.assertRaisesRegex(Exception, "adapt", database.cursor().execute, "insert into items (note) values (%s)", [object()])
+                self.take()
+                self.assertRaises(LostOwnership, database.cursor().execute, self.insert("stale"))
+
+    def test_only_a_rollback_of_the_driver_repeats_the_check(self) -> None:
+        calls = "select coalesce(sum(calls), 0) from pg_stat_xact_user_functions where funcname like 'lock:%:enter'"
+        admin = self.enterContext(closing(psycopg.connect(URL, user="postgres", password="postgres", cursor_factory=fencedlock.psycopg.Cursor)))
+        admin.execute("set track_functions = 'all'")
+        with self.hold():
+            with admin.transaction(force_rollback=True):
+                admin.execute(self.insert("undone"))
+            for _ in range(3):
+                admin.execute(self.insert("kept"))
+            self.assertEqual(admin.execute(calls).fetchone(), (2,))
+
 
 class PyMySql(Guarded):
     is_mysql = True
@@ -118,12 +155,12 @@ class PyMySql(Guarded):
         if "MariaDB" not in plain.get_server_info():
             statements.remove("show warnings")
         expected = [results(plain, statement) for statement in statements]
-        with self.hold() as hold:
+        with self.hold(allow_procedures=True) as hold:
             self.assertEqual([results(self.database, statement) for statement in statements], expected)
         self.assertEqual([claim for _, claim in self.rows()], [""] * 3 + [hold.claim] * 3)
 
     def test_a_statement_commits_although_its_results_are_not_read(self) -> None:
-        with self.hold():
+        with self.hold(allow_procedures=True):
             for count, next_call in enumerate([self.database.ping, self.database.commit, lambda: self.execute("select 1")], 1):
                 self.execute(f"call add_item_between_results('{self.key}')")
                 self.assertEqual(len(self.rows()), count)
@@ -145,7 +182,7 @@ class PyMySql(Guarded):
         # The server rolls back the transaction that has written less.
         rival.executemany(f"insert into {table} values (%s, '')", [(number,) for number in range(10, 30)])
         rival.execute(f"update {table} set padding = 'locked' where id = 3")
-        with self.hold(), self.database.cursor(self.driver.cursors.SSCursor) as cursor:
+        with self.lost_hold(), self.database.cursor(self.driver.cursors.SSCursor) as cursor:
             self.database.begin()
             cursor.execute(f"select * from {table} order by id for update")
             rival.execute(f"update {table} set padding = 'deadlock' where id = 1")
@@ -163,7 +200,7 @@ class PyMySql(Guarded):
     def test_the_statement_after_a_procedure_that_commits_is_checked(self) -> None:
         self.query(f"create procedure commit_{self.key}() commit")
         for begin in [self.database.begin, lambda: self.database.autocommit(False)]:
-            with self.hold():
+            with self.assertRaisesRegex(LostOwnership, "before it ended"), self.hold(allow_procedures=True):
                 begin()
                 self.execute(f"call commit_{self.key}()")
                 self.take()
@@ -196,6 +233,15 @@ class PyMySql(Guarded):
                 self.assertRaisesRegex(FencingError, "outside the hold", self.execute, statement)
             self.execute("set sql_mode = 'NO_BACKSLASH_ESCAPES'")
             self.assertRaisesRegex(FencingError, "outside the hold", self.execute, r"select '\'; drop table missing; select '\'")
+
+    def test_a_procedure_is_rejected_wherever_it_hides(self) -> None:
+        call = f"call add_item('{self.key}', 'called')"
+        with self.hold():
+            for statement in [call, f"/* tag */ {call.upper()}", f"select 1; {call}"]:
+                self.assertRaisesRegex(FencingError, "allow_procedures", self.execute, statement)
+            self.assertRaisesRegex(FencingError, "allow_procedures", self.database.cursor().callproc, "add_item", [self.key, "called"])
+        self.execute(call)
+        self.assertEqual(self.rows(), [("called", "")])
 
     def test_a_user_who_finds_no_guard_works_as_before(self) -> None:
         other = fencedlock.mysql.install(self.open(user="stranger", database="stranger", autocommit=True))

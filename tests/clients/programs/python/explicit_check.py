@@ -23,7 +23,7 @@ class Check(Guarded):
         self.execute = self.database.cursor().execute
 
     def test_only_the_owner_writes_and_no_claim_stays(self) -> None:
-        with self.hold(require_check=True) as hold:
+        with self.assertRaisesRegex(LostOwnership, "before it ended"), self.hold(require_check=True) as hold:
             self.assertEqual(on_another_thread(lambda: hold.check(self.execute, lambda: (self.execute(self.insert("owner")), "result")[1])), "result")
             self.database.commit()
             self.take()
@@ -35,12 +35,12 @@ class Check(Guarded):
 
     def test_the_stale_write_lands_without_it(self) -> None:
         """The defect twin."""
-        with self.assertLogs("fencedlock") as log, self.hold():
+        with self.assertLogs("fencedlock") as log, self.lost_hold():
             self.take()
             self.execute(self.insert("stale"))
             self.database.commit()
         self.assertEqual(self.rows(), [("stale", "")])
-        self.assertIn("no statement was checked", log.output[-1])
+        self.assertIn("no statement was checked", log.output[0])
 
     def test_the_check_of_another_hold_does_not_remove_the_claim(self) -> None:
         def work() -> None:
@@ -76,7 +76,7 @@ class CheckOnMySql(Check):
     test_the_stale_write_lands_without_it = None
 
     def test_a_refusal_that_is_caught_lets_nothing_commit(self) -> None:
-        with self.hold() as hold:
+        with self.lost_hold() as hold:
             self.take()
             self.execute(f"insert into unguarded (run) values ('{self.key}')")
             self.assertRaises(LostOwnership, hold.check, self.execute, lambda: self.execute(self.insert("stale")))
@@ -96,7 +96,7 @@ class CheckOnMySql(Check):
         self.assertEqual(self.rows(), [("read committed", hold.claim)])
 
     def test_a_takeover_after_the_snapshot_is_no_stale_snapshot(self) -> None:
-        with self.hold() as hold:
+        with self.lost_hold() as hold:
             hold.check(self.execute, lambda: None)
             self.database.commit()
             self.execute("select count(*) from unguarded")

@@ -1,12 +1,13 @@
 """What the programs that need a guard have in common. The servers are those of the scenarios."""
 
+import contextvars
 import os
 import threading
 import unittest
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, contextmanager
 from typing import Any, TypeVar
 
 import fencedlock.mysql
@@ -26,8 +27,9 @@ TAKE = "fencedlock.take_checked"
 
 
 def on_another_thread(function: Callable[[], T]) -> T:
+    """It inherits no hold."""
     with ThreadPoolExecutor(1) as threads:
-        return threads.submit(function).result()
+        return contextvars.Context().run(threads.submit, function).result()
 
 
 class Guarded(unittest.TestCase):
@@ -42,6 +44,7 @@ class Guarded(unittest.TestCase):
             self.fences = fencedlock.mysql.fences(lambda: fencedlock.mysql.install(self.connect()))
         else:
             self.fences = fencedlock.psycopg.fences(lambda: self.connect(cursor_factory=fencedlock.psycopg.Cursor))
+        self.addCleanup(lambda: self.fences.close())
 
     def connect(self, **options: Any) -> Any:  # noqa: ANN401
         return pymysql.connect(**MYSQL_LOGIN | options, ssl_disabled=True) if self.is_mysql else psycopg.connect(URL, **options)
@@ -53,6 +56,12 @@ class Guarded(unittest.TestCase):
 
     def hold(self, key: str = "", **options: bool) -> fencedlock.Hold:
         return self.fences.hold(LOCK, self.key + key, threading.Lock(), **options)
+
+    @contextmanager
+    def lost_hold(self) -> Iterator[fencedlock.Hold]:
+        """The block must let a successor take the key, and raise nothing itself."""
+        with self.assertRaisesRegex(fencedlock.LostOwnership, "was lost before it ended"), self.hold() as hold:
+            yield hold
 
     def take(self) -> str:
         """Takes the fence as a successor would."""

@@ -39,7 +39,7 @@ class Django(Guarded):
         self.fences = fencedlock.django.fences()
         with self.hold() as hold, transaction.atomic():
             transaction.on_commit(lambda: connection.cursor().execute(self.insert("in the hold")))
-        with self.assertRaises(LostOwnership), transaction.atomic(), self.hold():
+        with self.assertRaisesRegex(LostOwnership, "does not own"), transaction.atomic(), self.lost_hold():
             transaction.on_commit(func=lambda: connection.cursor().execute(self.insert("stale")))
             self.take()
         self.assertEqual(self.rows(), [("in the hold", hold.claim)])
@@ -60,7 +60,7 @@ class SqlAlchemy(Guarded):
     @contextmanager
     def overtaken_hold(self) -> Iterator[None]:
         """With checked transactions, a take after a clean end would wait for the changes."""
-        with self.hold():
+        with self.lost_hold() if IS_CHECKED else self.hold():
             yield
             if IS_CHECKED:
                 self.take()
@@ -95,13 +95,13 @@ class SqlAlchemy(Guarded):
             self.session.add(Item(run=self.key, note="web"))
 
         contextvars.copy_context().run(begin_request)
-        with self.hold():
+        with self.lost_hold():
             self.take()
         self.session.commit()
         self.assertEqual(self.rows()[-1], ("web", ""))
 
     def test_a_transaction_that_began_in_the_hold_is_checked_on_any_thread(self) -> None:
-        with self.hold():
+        with self.lost_hold():
             self.take()
             with self.assertRaises(LostOwnership), self.session.begin():
                 on_another_thread(lambda: self.session.execute(text(self.insert("stale"))))
@@ -136,7 +136,7 @@ class DriverOnMySql(Driver):
     is_mysql = True
 
     def test_begin_keeps_the_claim(self) -> None:
-        with closing(fencedlock.mysql.install(self.connect(autocommit=True))) as database, self.hold():
+        with closing(fencedlock.mysql.install(self.connect(autocommit=True))) as database, self.lost_hold():
             self.take()
             database.begin()
             self.assertRaises(LostOwnership, on_another_thread, lambda: database.cursor().execute(self.insert("stale")))
@@ -146,7 +146,7 @@ class Asynchronous(Guarded, unittest.IsolatedAsyncioTestCase):
     async def test_a_transaction_of_asyncpg_keeps_the_claim_with_which_it_began(self) -> None:
         database = await asyncpg.connect(URL, connection_class=fencedlock.asyncpg.Connection)
         self.addAsyncCleanup(database.close)
-        with self.hold(), self.assertRaises(LostOwnership):
+        with self.lost_hold(), self.assertRaises(LostOwnership):
             self.take()
             async with database.transaction():
                 await asyncio.create_task(database.execute(self.insert("stale")), context=contextvars.Context())
@@ -160,9 +160,10 @@ class Asynchronous(Guarded, unittest.IsolatedAsyncioTestCase):
                 session.add(item := Item(run=self.key, note="first"))
                 await session.commit()
                 await session.refresh(item)
-                async with fences.hold(LOCK, self.key, nullcontext()):
-                    item.note = "stale"
-                    self.take()
+                with self.assertRaises(LostOwnership):
+                    async with fences.hold(LOCK, self.key, nullcontext()):
+                        item.note = "stale"
+                        self.take()
                 with self.assertRaises(LostOwnership):
                     await session.commit()
 

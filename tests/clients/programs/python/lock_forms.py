@@ -1,5 +1,6 @@
 """Each form of an application's lock, and the errors that reach its handlers."""
 
+import asyncio
 import os
 import pickle
 import threading
@@ -7,6 +8,7 @@ import unittest
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, closing, contextmanager, nullcontext, suppress
 from types import SimpleNamespace
+from unittest import mock
 
 import fencedlock.psycopg
 import redis
@@ -109,12 +111,67 @@ class LockForms(Guarded, unittest.IsolatedAsyncioTestCase):
             self.assertRaises(LostOwnership, self.fences.run, LOCK, self.key, using, self.write_stale)
         self.assertEqual(self.rows(), [])
 
-    def test_the_error_of_an_exit_is_raised_unless_it_would_hide_lost_ownership(self) -> None:
+    def test_the_error_of_an_exit_yields_to_the_works_and_to_the_loss(self) -> None:
         lock = closing(SimpleNamespace(close=lambda: 1 / 0))
         with self.assertRaises(ZeroDivisionError), self.fences.hold(LOCK, self.key, lock):
             self.write()
-        with self.assertLogs("fencedlock"), self.assertRaises(LostOwnership), self.fences.hold(LOCK, self.key, lock):
-            self.write_stale()
+        with self.assertRaises(Busy) as caught, self.fences.hold(LOCK, self.key, lock):
+            raise Busy
+        self.assertIn("ZeroDivisionError", *caught.exception.__notes__)
+
+        with self.assertRaises(LostOwnership) as caught, self.fences.hold(LOCK, self.key, lock):
+            self.take()
+        self.assertIsInstance(caught.exception.__cause__, ZeroDivisionError)
+        with self.assertRaises(ZeroDivisionError), self.fences.hold(LOCK, self.key, lock, require_check=True):
+            pass
+
+    def test_the_error_of_a_callbacks_lock_hides_neither_the_works_nor_the_loss(self) -> None:
+        def using(callback: Callable[[], object]) -> None:
+            with closing(SimpleNamespace(close=lambda: 1 / 0)):
+                callback()
+
+        for error, work in [(ZeroDivisionError, self.write), (KeyError, lambda: {}["missing"]), (LostOwnership, self.take)]:
+            with self.assertRaises(error) as caught:
+                self.fences.run(LOCK, self.key, using, work)
+        self.assertIsInstance(caught.exception.__cause__, ZeroDivisionError)
+
+    def test_a_lock_may_translate_the_works_error_but_not_lost_ownership(self) -> None:
+        @contextmanager
+        def translating() -> Iterator[None]:
+            try:
+                yield
+            except Exception as error:
+                raise Busy from error
+
+        for error, work in [(Busy, lambda: 1 / 0), (LostOwnership, self.write_stale)]:
+            with self.assertRaises(error), self.fences.hold(LOCK, self.key, translating()):
+                work()
+
+    def test_only_a_lock_that_is_known_to_wait_reads_no_ticket(self) -> None:
+        class TryLock(redis.lock.Lock):
+            def acquire(self) -> bool:
+                return super().acquire(blocking=False)
+
+        client = redis.Redis(**REDIS)
+        waiting = [threading.Lock(), threading.RLock(), threading.Semaphore(), client.lock(self.key), client.lock(self.key, blocking_timeout=5)]
+        others = [client.lock(self.key, blocking=False), client.lock(self.key, blocking_timeout=0), TryLock(client, self.key), nullcontext(), threading.Lock]
+        cases = [*((lock, None, 0) for lock in waiting), *((lock, None, 1) for lock in others), (nullcontext(), True, 0), (threading.Lock(), False, 1)]
+        for lock, waits, tickets in cases:
+            with mock.patch.object(self.fences, "_query", wraps=self.fences._query) as query, self.fences.hold(LOCK, self.key, lock, waits=waits):
+                self.write()
+            self.assertEqual(sum(":ticket" in call.args[0] for call in query.call_args_list), tickets, lock)
+
+    async def test_a_lock_with_several_owners_is_rejected_before_it_is_acquired(self) -> None:
+        half_taken = threading.BoundedSemaphore(2)
+        half_taken.acquire()
+        for lock in [threading.Semaphore(2), half_taken, asyncio.Semaphore(2), lambda: threading.Semaphore(2)]:
+            with self.assertRaisesRegex(FencingError, "a shared lock has several owners at once"):
+                async with self.fences.hold(LOCK, self.key, lock):
+                    pass
+        self.assertTrue(half_taken.acquire(blocking=False))
+
+        async with self.fences.hold(LOCK, self.key, asyncio.BoundedSemaphore(1)):
+            self.write()
 
     def test_a_function_returns_an_unlock_function_or_a_lock(self) -> None:
         mutex = threading.Lock()
@@ -136,10 +193,10 @@ class LockForms(Guarded, unittest.IsolatedAsyncioTestCase):
         self.assertRaisesRegex(FencingError, "before it returns", stored[0])
         self.assertEqual([bool(claim) for _, claim in self.rows()], [True, True])
 
-    def test_a_reentry_does_not_call_the_lock(self) -> None:
+    def test_a_reentry_calls_the_lock_and_keeps_the_claim(self) -> None:
         with self.hold() as hold:
             self.fences.run(LOCK, self.key, self.using, self.write)
-        self.assertEqual((self.events, self.rows()), (["work"], [("written", hold.claim)]))
+        self.assertEqual((self.events, self.rows()), (["acquired", "work", "completed"], [("written", hold.claim)]))
 
     async def test_asynchronous_locks(self) -> None:
         @asynccontextmanager

@@ -3,6 +3,7 @@
 # The drivers have no common type.
 # ruff: noqa: ANN401
 
+import asyncio
 import functools
 import gc
 import inspect
@@ -26,7 +27,7 @@ import psycopg
 import psycopg2.extras
 import pymysql
 import sqlalchemy
-from guarded import ADDRESS, MYSQL_LOGIN, URL, Guarded
+from guarded import ADDRESS, LOCK, MYSQL_LOGIN, URL, Guarded
 from psycopg_pool import ConnectionPool
 from sqlalchemy.orm import Session
 
@@ -68,15 +69,54 @@ class Pools(Guarded):
         self.engine.dispose()
         self.assertEqual([connection.closed for connection in opened], [True, True])
 
-    def test_a_connection_beside_a_pool_is_configured_and_closed(self) -> None:
+    def test_a_connection_beside_a_pool_is_configured_reused_and_closed_with_it(self) -> None:
         opened: list[psycopg.Connection] = []
         with ConnectionPool(URL, min_size=1, configure=lambda new: (opened.append(new), fencedlock.psycopg.install(new))) as pool:
-            self.fences = fencedlock.psycopg.fences(pool.connection)
-            with pool.connection() as database, self.hold():
-                database.execute(self.insert("held"))
-            pooled, *beside = opened
-            self.assertEqual((pooled.closed, {connection.closed for connection in beside}), (False, {True}))
+            for _ in range(2):
+                self.fences = fencedlock.psycopg.fences(pool.connection)
+                with pool.connection() as database, self.hold():
+                    database.execute(self.insert("held"))
             self.assertNotIn("requests_errors", pool.get_stats())
+        self.assertEqual([connection.closed for connection in opened], [True, True])
+
+    def test_a_connection_beside_a_pool_of_asyncpg_is_closed_with_it(self) -> None:
+        async def remember(connection: asyncpg.Connection) -> None:
+            opened.append(connection)
+
+        async def work() -> list[bool]:
+            async with asyncpg.create_pool(URL, min_size=1, max_size=1, init=remember, connection_class=fencedlock.asyncpg.Connection) as pool:
+                for _ in range(2):
+                    async with pool.acquire() as database, fencedlock.asyncpg.fences(pool.acquire).hold(LOCK, self.key, asyncio.Lock()):
+                        await database.execute(self.insert("held"))
+            return [connection.is_closed() for connection in opened]
+
+        opened: list[asyncpg.Connection] = []
+        self.assertEqual(asyncio.run(work()), [True, True])
+
+    def test_the_connection_of_a_function_is_kept_and_a_lent_one_is_returned_as_it_was(self) -> None:
+        def connect() -> Any:
+            opened.append(psycopg2.connect(URL, connection_factory=fencedlock.psycopg2.Connection))
+            return opened[-1]
+
+        opened: list[Any] = []
+        lent = self.enterContext(closing(connect()))
+        for function in [lambda: closing(connect()), lambda: lent]:
+            self.fences = fencedlock.psycopg2.fences(function)
+            with self.hold() as hold:
+                hold.extend()
+            self.fences.close()
+        self.assertEqual(([bool(connection.closed) for connection in opened], lent.autocommit), ([False, True], False))
+
+    def test_each_event_loop_gets_its_own_connection(self) -> None:
+        async def work() -> None:
+            async with fences.hold(LOCK, self.key, asyncio.Lock()) as hold:
+                await hold.aextend()
+
+        fences = fencedlock.psycopg.async_fences(lambda: psycopg.AsyncConnection.connect(URL, cursor_factory=fencedlock.psycopg.AsyncCursor))
+        self.addCleanup(fences.close)
+        for _ in range(2):
+            asyncio.run(work())
+        self.assertRaisesRegex(fencedlock.FencingError, "async with", fences.hold(LOCK, self.key, threading.Lock()).__enter__)
 
 
 async def outcome(call: Call, connection: object) -> str:

@@ -16,7 +16,7 @@ import sqlalchemy
 from django.conf import settings
 from django.db import connection, transaction
 from fencedlock import LostOwnership
-from guarded import ADDRESS, DATABASE, LOCK, MYSQL_ADDRESS, PORT, URL, Guarded
+from guarded import ADDRESS, DATABASE, LOCK, MYSQL_ADDRESS, PORT, URL, Guarded, on_another_thread
 from sqlalchemy import Column, Integer, Text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, declarative_base
@@ -93,7 +93,7 @@ class SqlAlchemy(Ordinary):
     def test_a_lost_hold_fails_the_transaction_that_has_read_in_it(self) -> None:
         for writes in [False, True]:
             item = self.add("work")
-            with self.assertLogs("fencedlock"), self.hold():
+            with self.lost_hold():
                 self.assertEqual(item.note, "work")
                 self.take()
             if writes:
@@ -141,10 +141,22 @@ class Django(Ordinary):
                 self.take()
             self.assertEqual(self.notes(), ["follow-up"])
 
+    def test_a_request_that_waits_for_its_lock_has_no_connection(self) -> None:
+        def acquire() -> Callable[[], None]:
+            has_connection.append(connection.connection is not None)
+            return lambda: None
+
+        has_connection: list[bool] = []
+        for waits in [True, False]:
+            connection.close()
+            with fencedlock.django.fences().hold(LOCK, self.key, acquire, waits=waits):
+                connection.cursor().execute(self.insert("work"))
+        self.assertEqual(has_connection, [False, True])
+
 
 class Psycopg2(Ordinary):
     def test_the_commit_checks_the_reads(self) -> None:
-        with closing(psycopg2.connect(URL, connection_factory=fencedlock.psycopg2.Connection)) as database, self.assertLogs("fencedlock"), self.hold():
+        with closing(psycopg2.connect(URL, connection_factory=fencedlock.psycopg2.Connection)) as database, self.lost_hold():
             with self.assertRaises(LostOwnership), database:
                 database.cursor().execute("select 1")
                 self.take()
@@ -165,25 +177,33 @@ class ThreadPool(Ordinary):
         task = pool.submit(write)
         yield lambda: (may_write.set(), task.result())
 
-    def test_an_inheriting_pool_is_refused_only_after_a_loss(self) -> None:
-        pool = self.enterContext(fencedlock.inherit(ThreadPoolExecutor(1)))
+    def test_a_task_is_refused_only_after_a_loss(self) -> None:
+        pool = self.enterContext(ThreadPoolExecutor(1))
         with self.hold(), self.waiting_task(pool, "follow-up") as write:
             pass
         self.take()
         write()
 
-        with self.assertLogs("fencedlock"), self.hold(), self.waiting_task(pool, "stale") as write:
+        with self.lost_hold(), self.waiting_task(pool, "stale") as write:
             self.take()
         self.assertRaises(LostOwnership, write)
         self.assertEqual(self.notes(), ["follow-up"])
 
-    def test_another_pool_is_not_refused_but_the_loss_is_logged(self) -> None:
-        """The defect twin."""
-        with self.assertLogs("fencedlock") as log, self.hold(), ThreadPoolExecutor(1) as pool, self.waiting_task(pool, "stale") as write:
-            self.take()
+    def test_the_pools_thread_keeps_no_claim(self) -> None:
+        pool = self.enterContext(fencedlock.inherit(ThreadPoolExecutor(1)))
+        with self.lost_hold():
+            pool.submit(self.take).result()
+
+        with self.waiting_task(pool, "web") as write:
             write()
+        self.assertEqual(self.rows(), [("web", "")])
+
+    def test_a_thread_of_its_own_is_not_refused_but_the_loss_is_raised(self) -> None:
+        """The defect twin."""
+        with self.lost_hold(), self.connect(cursor_factory=fencedlock.psycopg.Cursor) as database:
+            self.take()
+            on_another_thread(lambda: database.execute(self.insert("stale")))
         self.assertEqual(self.notes(), ["stale"])
-        self.assertIn("was lost before it ended", log.output[0])
 
 
 unittest.main()

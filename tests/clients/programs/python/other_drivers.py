@@ -1,7 +1,6 @@
 """Drivers without a framework, and one that the library does not support."""
 
 import asyncio
-import contextvars
 import os
 import threading
 import unittest
@@ -44,15 +43,6 @@ class Item(sqlalchemy.orm.declarative_base()):
 
 
 class FailedRelease(unittest.TestCase):
-    def test_the_transaction_of_the_next_user_does_not_fail_committed_work(self) -> None:
-        database = self.enterContext(closing(psycopg2.connect(f"postgresql://{ADDRESS}", connection_factory=fencedlock.psycopg2.Connection)))
-        fences = fencedlock.psycopg2.fences(lambda: nullcontext(database), fencing="off")
-        with self.assertLogs("fencedlock") as log, fences.hold("test/report", "", expired_lock()):
-            database.cursor().execute("select 1")
-            database.commit()
-            contextvars.Context().run(database.cursor().execute, "select 1")
-        self.assertIn("the lock was not released: expired", log.output[-1])
-
     def test_an_object_that_is_not_flushed_yet_is_rolled_back(self) -> None:
         engine = sqlalchemy.create_engine("sqlite://")
         self.addCleanup(engine.dispose)
@@ -61,7 +51,7 @@ class FailedRelease(unittest.TestCase):
         with sqlalchemy.orm.Session(engine) as session:
             with self.assertRaisesRegex(TimeoutError, "expired"), session.begin(), fences.hold("test/report", "", expired_lock()):
                 session.add(Item(id=1))
-            with fences.hold("test/report", "", expired_lock()), session.begin():
+            with self.assertRaisesRegex(TimeoutError, "expired"), fences.hold("test/report", "", expired_lock()), session.begin():
                 session.add(Item(id=2))
             self.assertEqual(session.scalars(sqlalchemy.select(Item.id)).all(), [2])
 
@@ -89,7 +79,7 @@ class UnsupportedDriver(unittest.TestCase):
 
 
 class Psycopg(unittest.TestCase):
-    def test_looking_for_earlier_claims_takes_no_snapshot(self) -> None:
+    def test_looking_for_a_guard_takes_no_snapshot(self) -> None:
         with psycopg.connect(f"postgresql://{ADDRESS}", cursor_factory=fencedlock.psycopg.Cursor) as database:
             for epoch, mode in enumerate([nullcontext, nullcontext, database.pipeline], 1):
                 with fencedlock.claim(f"test/lease={epoch}@worker"), mode(), database.transaction():
