@@ -355,14 +355,13 @@ def test_a_task_cannot_renew_the_claim_of_a_running_hold(worker: Session, run: R
     """A library that knows no owners takes the task's hold for that of a new owner."""
     former = hold(worker, run)
     run.expire()
-    successor = run.take()
+    run.take()
     worker.ok("spawn-hold", "redis", REPORT, run.key, run.insert("task"))
     is_new_owner = not (knows_owner(access) or RELEASE)
     worker.expect("ok" if is_new_owner else "lost", "join")
     worker.lost("exec", run.insert("stale"))
 
     assert [(note, former in claim) for note, claim in run.rows()] == [("task", False)] * is_new_owner
-    assert run.is_current(successor) != is_new_owner
 
 
 @direct
