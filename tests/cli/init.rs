@@ -494,7 +494,7 @@ fn all_calls_of_the_lock_are_declared_and_no_others() {
 fn only_a_lock_row_is_first_recommended_the_conditional_update() {
     let claim =
         "db.execute(\"update jobs set locked_by = %s, locked_at = now() where locked_at < %s\")\n";
-    let possible = "def acquire_jobs(jobs, until):\n    jobs.update(locked_until=until)\n";
+    let possible = "def acquire_jobs(jobs, expiry):\n    jobs.update(locked_until=expiry)\n";
     let advisory = "db.execute('select pg_advisory_lock(7)')\n";
 
     for (code, line, is_row) in [
