@@ -182,7 +182,7 @@ func (a *attempt) newHold(ctx context.Context, key, mode, need, claim string) (*
 
 	if isLenient(mode) {
 		held.IsLenient = func(ctx context.Context) bool {
-			current, _ := fences.askBriefly(ctx, guard.Mode, name)
+			current, _ := fences.askBriefly(ctx, guard.ClaimState, name, guard.Mode(name))
 			return isLenient(current)
 		}
 	}

@@ -39,8 +39,8 @@ func send(ctx context.Context, conn *sql.Conn, request guard.Request) (answer st
 		statement = callOf("begin_hold", lock, args[0], args[1], args[2], nil)
 	case guard.EndHold:
 		statement = callOf("end_hold", lock, args[0], args[1])
-	case guard.Mode:
-		statement = callOf("claim_state", lock, lock+"=mode")
+	case guard.ClaimState:
+		statement = callOf("claim_state", lock, args[0])
 	case guard.ExtendKey:
 		_, err = conn.ExecContext(ctx, callOf("extend_key", lock, args[0]))
 		return "", err
@@ -93,8 +93,7 @@ func (c *calls) confirm(ctx context.Context, holds hold.Set) error {
 }
 
 func (c *calls) confirmOne(ctx context.Context, h *hold.Hold) error {
-	ctx = hold.Without(ctx)
-	mode, err := c.call(ctx, guard.Request{Call: guard.Mode, Lock: h.Lock()})
+	mode, err := c.ask(ctx, guard.ClaimState, h.Lock(), guard.Mode(h.Lock()))
 	if err != nil && !lacksRoutine(err) {
 		return err
 	}
@@ -107,6 +106,17 @@ func (c *calls) confirmOne(ctx context.Context, h *hold.Hold) error {
 	case !hasKeys || h.IsChecked:
 		return nil
 	}
-	_, err = c.call(ctx, guard.Request{Call: guard.ExtendKey, Lock: h.Lock(), Arguments: []any{h.Claim}})
-	return postgres.Classify(err)
+
+	if state, err := c.ask(ctx, guard.ClaimState, h.Lock(), h.Claim); state != guard.Lost {
+		return err
+	}
+	// The guard decides whether its mode refuses a lost claim.
+	if _, err := c.ask(ctx, guard.ExtendKey, h.Lock(), h.Claim); err != nil {
+		return postgres.Classify(fmt.Errorf("the statement is not from the owner of lock %s: %w", h.Lock(), err))
+	}
+	return nil
+}
+
+func (c *calls) ask(ctx context.Context, call guard.Call, lock, claim string) (string, error) {
+	return c.call(hold.Without(ctx), guard.Request{Call: call, Lock: lock, Arguments: []any{claim}})
 }

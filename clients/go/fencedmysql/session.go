@@ -47,10 +47,16 @@ type openTransaction struct {
 	refusal  error
 }
 
+var holdCall = regexp.MustCompile(`^call fencedlock\.(ticket|begin_hold|end_hold|claim_state)\([^;]*$`)
+
 func (s *session) Claim(ctx context.Context, statement sqldriver.Statement) (finish sqldriver.Finish, err error) {
 	holds, query, inTransaction := statement.Holds, statement.Query, statement.InTransaction
 	if s.open.refusal != nil {
 		return nil, s.open.refusal
+	}
+	// The calls of a hold read no claim, and commit themselves.
+	if len(holds) == 0 && !inTransaction && holdCall.MatchString(query) {
+		return nil, nil
 	}
 	if err := s.reviewUnfenced(ctx, holds.Unfenced(), query); err != nil {
 		return nil, err
@@ -79,8 +85,8 @@ func (s *session) Claim(ctx context.Context, statement sqldriver.Statement) (fin
 }
 
 func (s *session) claimForTriggers(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
-	// Neither an ordinary statement nor the guard leaves a transaction open, or switches autocommit off.
-	s.isAutocommit = s.isAutocommit && (transaction.Abridge(query) != query || isGuardCall(query))
+	// An ordinary statement neither begins a transaction nor switches autocommit off.
+	s.isAutocommit = s.isAutocommit && transaction.Abridge(query) != query
 	s.open.isIntact = false
 
 	claims := holds.Claims()

@@ -16,7 +16,7 @@ type effects struct {
 	rollsBack bool
 	// mayCommit is true for statements that run others, which the text does not show.
 	mayCommit bool
-	// callsProcedure is true for a CALL of any procedure but the guard's.
+	// callsProcedure is true for a CALL of any procedure but the guard's enter, which Check sends.
 	callsProcedure bool
 }
 
@@ -35,10 +35,6 @@ var (
 
 func (*session) IsRead(query string) bool { return transaction.IsRead(query, codeOf) }
 
-func isGuardCall(query string) bool {
-	return strings.HasPrefix(query, "call fencedlock.") && !strings.Contains(query, ";")
-}
-
 // effectsOf rejects text that would end the transaction, because a write after that would commit without a check.
 func effectsOf(query string) (found effects, _ error) {
 	for _, statement := range strings.Split(codeOf(transaction.Abridge(query)), ";") {
@@ -52,7 +48,7 @@ func effectsOf(query string) (found effects, _ error) {
 			found.rollsBack = true
 		case !found.rollsBack && indirect.MatchString(statement):
 			found.usesTables, found.mayCommit = true, true
-			found.callsProcedure = found.callsProcedure || procedure.MatchString(statement) && !isGuardCall(statement)
+			found.callsProcedure = found.callsProcedure || procedure.MatchString(statement) && !strings.HasPrefix(statement, "call fencedlock.enter(")
 		case !found.rollsBack && transactional.MatchString(statement) && !committingSet.MatchString(statement):
 			found.usesTables = true
 		default:

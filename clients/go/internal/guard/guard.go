@@ -42,12 +42,15 @@ const (
 	BeginHold         // key, ticket, whether the lock waits, whether the take may block
 	EndHold           // claims, whether the work has succeeded
 	ExtendKey         // claim
-	Mode              // only on MySQL
+	ClaimState        // a claim, or Mode; only on MySQL
 	Floor             // only on PostgreSQL
 	TakeOrdered       // floor, token, holder
 	MaySkipFence      // answers True or anything else
 	Install           // the SQL
 )
+
+// Mode returns the argument for which ClaimState answers with the guard's mode.
+func Mode(lock string) string { return lock + "=mode" }
 
 // True is the answer of MaySkipFence if the lock has no guard that enforces.
 const True = "true"
