@@ -30,9 +30,11 @@ class Counter:
     """A row that workers read and then write, so that only the lock keeps their updates."""
 
     def __init__(self, run: Run, worker: Session, name: str = "") -> None:
-        self._row = f"run = '{name}{run.key[len(name) :]}'"
+        # On MySQL, the column is as long as the key.
+        key = name + run.key[len(name) :]
+        self._row = f"run = '{key}'"
         self.increment = f"update counters set n = n + 1 where {self._row}"
-        worker.ok("exec", f"insert into counters values ('{name}{run.key[len(name) :]}', 0)")
+        worker.ok("exec", f"insert into counters values ('{key}', 0)")
 
     def read(self) -> tuple[str, str]:
         return "query", f"select concat('', n) from counters where {self._row}"
@@ -80,7 +82,7 @@ def test_workers_that_try_a_lock_lose_no_update(connect: Connect, run: Run) -> N
 
 @pytest.mark.everywhere
 def test_workers_whose_locks_expire_lose_no_update(connect: Connect, run: Run) -> None:
-    """In every other round, a worker stalls after its read until its lock has expired, and another worker has written."""
+    """The first owner stalls after its read in every other round, until its lock has expired and another worker has written."""
     workers = [connect() for _ in range(SESSIONS)]
     counter = Counter(run, workers[0])
     running, updates = set(workers), []
@@ -93,8 +95,9 @@ def test_workers_whose_locks_expire_lose_no_update(connect: Connect, run: Run) -
     def work(worker: Session) -> int:
         refusals = 0
         for number in range(ROUNDS):
-            # The lock may expire before the hold has begun.
-            eventually("the lock", lambda: is_held(worker, run, ("busy", "error")))
+            if number or worker is not workers[0]:
+                # The lock may expire before the hold has begun.
+                eventually("the lock", lambda: is_held(worker, run, ("busy", "error")))
             outcome, value = worker.attempt(*counter.read())
             if outcome == "ok" and worker is workers[0] and number % 2 == 0:
                 stall()
@@ -108,7 +111,9 @@ def test_workers_whose_locks_expire_lose_no_update(connect: Connect, run: Run) -
         running.remove(worker)
         return refusals
 
+    hold(workers[0], run)
     refusals = together(work, workers)
+    assert refusals > 0
     assert int(workers[0].ok(*counter.read())) == len(updates) == SESSIONS * ROUNDS - refusals
 
 
@@ -132,20 +137,20 @@ def test_a_follow_up_that_needs_the_same_lock_loses_no_update(worker: Session, r
     assert_no_harm((outcome, worker.ok(*counter.read())), ("busy", "2"))
 
 
-def take_turns(workers: list[Session], run: Run, is_held: bool) -> tuple[list[int], int, str]:
+def take_turns(workers: list[Session], run: Run, has_hold: bool) -> tuple[list[int], int, str]:
     """Returns the order of the workers' turns, the lock's acquisitions, and the counter. A turn ends when all other workers wait."""
     lock, turns = FairLock(), []
-    counter = Counter(run, workers[0], "held" if is_held else "plain")
+    counter = Counter(run, workers[0], "held" if has_hold else "plain")
 
     def work(number: int) -> None:
         worker = workers[number]
         worker.lock = lock
         for _ in range(ROUNDS):
-            worker.ok("hold", "remote-waiting", REPORT, run.key) if is_held else lock.acquire()
+            worker.ok("hold", "remote-waiting", REPORT, run.key) if has_hold else lock.acquire()
             turns.append(number)
             worker.ok(*counter.write_after(worker.ok(*counter.read())))
             eventually("the others to wait", lambda: len(lock.queue) == min(SESSIONS, SESSIONS * ROUNDS - len(turns) + 1))
-            worker.ok("end") if is_held else lock.release()
+            worker.ok("end") if has_hold else lock.release()
 
     with ThreadPoolExecutor(SESSIONS) as threads:
         lock.acquire()
@@ -164,9 +169,9 @@ def take_turns(workers: list[Session], run: Run, is_held: bool) -> tuple[list[in
 @pytest.mark.core_without_variations
 def test_a_fair_lock_keeps_its_order(connect: Connect, run: Run) -> None:
     workers = [connect() for _ in range(SESSIONS)]
-    plain = take_turns(workers, run, is_held=False)
+    plain = take_turns(workers, run, has_hold=False)
     assert plain == ([*range(SESSIONS)] * ROUNDS, SESSIONS * ROUNDS, str(SESSIONS * ROUNDS))
-    assert_no_harm(take_turns(workers, run, is_held=True), plain)
+    assert_no_harm(take_turns(workers, run, has_hold=True), plain)
 
 
 def acquisitions_of_waiting_lock(worker: Session, run: Run, meanwhile: Callable[[], object]) -> int:

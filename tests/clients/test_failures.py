@@ -3,6 +3,7 @@
 import json
 import os
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -87,12 +88,13 @@ def test_a_cancelled_take_releases_the_lock_and_leaves_the_pool_usable(connect: 
     if access not in LANGUAGES:
         pytest.skip("MySQL does not show at once which session waits")
     worker = connect(single=True)
-    with run.connect() as former, former.transaction():
+    cancel = "select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'advisory' and datname = current_database()"
+    with ThreadPoolExecutor(1) as threads, run.connect() as former, former.transaction():
         former.execute(run.ENTER, [run.take()])
-        worker.send("hold", "redis", REPORT, run.key)
-        cancel = "select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'advisory' and datname = current_database()"
-        eventually("the take to wait", lambda: run.database.execute(cancel).rowcount)
-        outcome, value = worker.answer()
+        answer = threads.submit(worker.attempt, "hold", "redis", REPORT, run.key)
+        # The server drops a cancellation that coincides with the take's lock timeout, so it is repeated.
+        eventually("the take to end", lambda: run.database.execute(cancel) and answer.done())
+    outcome, value = answer.result()
     assert (outcome, "canceling statement" in value, run.is_locked()) == ("error", True, False), value
 
     for _ in range(3):
