@@ -136,6 +136,23 @@ final class MySql {
         }
     }
 
+    /**
+     * On MariaDB, does the work of {@link #isInTransaction} and {@link #pin} in one statement. It changes nothing and returns false if the open
+     * transaction may have a snapshot: 2 is no value of sql_notes.
+     */
+    static boolean pinUnlessSnapshot(Connection connection, Set<String> claims) throws SQLException {
+        try {
+            Transactions.execute(connection, "set @fencedlock_fresh_claim = if(@@in_transaction, @fencedlock_fresh_claim, " + literal(claims) + "), "
+                + "sql_notes = if(@@in_transaction and not (" + MySqlSnapshot.READS_COMMITTED + "), 2, @@sql_notes)");
+            return true;
+        } catch (SQLException error) {
+            if (error.getErrorCode() != WRONG_VALUE) {
+                throw error;
+            }
+            return false;
+        }
+    }
+
     static boolean isMariaDb(Connection connection) throws SQLException {
         DatabaseMetaData server = connection.getMetaData();
         return (server.getDatabaseProductName() + server.getDatabaseProductVersion()).contains("MariaDB");

@@ -95,7 +95,7 @@ final class MySqlEntry {
             return;
         }
         scope.markChecked();
-        if (!fresh.containsAll(scope.claims) && !isInTransaction(scope)) {
+        if (!fresh.containsAll(scope.claims) && (MySql.isMariaDb(connection) ? pinUnlessSnapshot(scope) : !isInTransaction(scope))) {
             fresh = scope.claims;
         }
     }
@@ -113,6 +113,9 @@ final class MySqlEntry {
         }
 
         boolean isAutoCommit = connection.getAutoCommit();
+        if (!isAutoCommit && !fresh.containsAll(scope.claims) && MySql.isMariaDb(connection) && pinUnlessSnapshot(scope)) {
+            fresh = scope.claims;
+        }
         if (isAutoCommit || !fresh.containsAll(scope.claims)) {
             if (isInTransaction(scope)) {
                 if (isAutoCommit && managed == null) {
@@ -229,6 +232,12 @@ final class MySqlEntry {
         }
         failure = null;
         entered = scope.claims;
+    }
+
+    private boolean pinUnlessSnapshot(Scope scope) throws SQLException {
+        boolean isFresh = MySql.pinUnlessSnapshot(connection, scope.claims);
+        isPinned |= isFresh;
+        return isFresh;
     }
 
     private boolean isInTransaction(Scope scope) throws SQLException {

@@ -14,7 +14,7 @@ final class MySqlSnapshot {
 
     /** The claims that are older than every snapshot that this session has or will have. */
     private static final String FRESH_CLAIMS = "cast(@fencedlock_fresh_claim as binary)";
-    private static final String READS_COMMITTED = "/*M! @@session.tx_isolation */ /*!80000 @@session.transaction_isolation */ like 'READ-%'";
+    static final String READS_COMMITTED = "/*M! @@session.tx_isolation */ /*!80000 @@session.transaction_isolation */ like 'READ-%'";
     /** A savepoint raises this number only if its transaction has used a table. */
     private static final String SAVEPOINTS = "(select variable_value + 0 from /*M! information_schema.session_status */ "
         + "/*!80000 performance_schema.session_status */ where variable_name = 'Handler_savepoint')";
