@@ -103,6 +103,23 @@ def test_a_separate_address_serves_each_call(open_pooled: Open, postgres: Postgr
     worker.lost("end")
 
 
+@newer("have no separate address in their workers")
+@pytest.mark.everywhere
+def test_an_end_that_gets_no_connection_lets_the_transaction_commit(access: str, route: str, pooler: int, run: Run, worker_port: Callable[[str], int]) -> None:
+    """Only the hold's own calls go through the pooler, so that it can fill during the hold."""
+    with closing(Session(worker_port(WORKER_OF[access]))) as worker, client_of(pooler) as bystander, closing(client_of(pooler)) as queued:
+        worker.ok("open", access, run.port, "checked", 3, "pgbouncer", pooler)
+        begin_request(worker, run)
+        claim = hold(worker, run)
+        worker.ok("exec", run.insert("held"))
+        with bystander.transaction():
+            queued.pgconn.send_query(b"select 1")
+            worker.ok("end")
+        assert queued.pgconn.get_result().error_message == b"", "the end has waited longer than the pooler lets a client wait"
+        worker.ok("commit")
+    assert (run.rows(), run.is_locked()) == ([("request", ""), ("held", claim)], False)
+
+
 @pytest.mark.everywhere
 def test_a_hold_outside_a_transaction_waits_for_a_connection(open_pooled: Open, pooler: int, run: Run) -> None:
     worker = open_pooled()

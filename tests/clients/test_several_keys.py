@@ -3,8 +3,9 @@
 import copy
 
 import pytest
+from remote_lock import ScriptedLock
 from servers import eventually
-from session import MAIN, MYSQL_MAIN, REPORT, Run, Session, knows_owner
+from session import MAIN, MYSQL_MAIN, REPORT, Run, Session, knows_owner, newer
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
 
@@ -79,6 +80,15 @@ def test_a_failed_take_releases_the_lock(worker: Session, run: Run) -> None:
     assert not run.is_locked()
     worker.ok("exec", run.insert("web"))
     assert run.rows() == [("web", "")]
+
+
+@newer("have no end call")
+@pytest.mark.parametrize("access", MAIN)
+def test_a_failed_take_frees_the_keys_that_were_taken_before_it(worker: Session, run: Run) -> None:
+    worker.expect("error", "hold", "several", REPORT, f"{run.key},{run.key * 40}")
+    worker.lock = lock = ScriptedLock()
+    worker.ok("hold", "remote-waiting", REPORT, run.key)
+    assert lock.calls == ["acquire"]
 
 
 @pytest.mark.parametrize("access", MAIN)
