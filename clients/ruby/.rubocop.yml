@@ -10,7 +10,10 @@ Metrics/MethodLength:
   Max: 20
 
 Metrics/ClassLength:
-  Max: 140
+  Max: 150
+
+Metrics/ParameterLists:
+  CountKeywordArgs: false
 
 Metrics/AbcSize:
   Max: 22

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from languages.ruby import gem_path
 from libraries import RELEASE, WORKERS
-from servers import ROOT, TIMEOUT, MySql, Postgres, run
+from servers import ROOT, TIMEOUT, MySql, Postgres, boundary, remove_guard, run
 from session import LOCK_BEGIN, LOCK_TICKET, REPORT, newer
 
 RailsTest = Callable[..., None]
@@ -62,8 +62,16 @@ def test_rails_with_fencing_off_on_sqlite(rails_test: RailsTest, tmp_path: Path)
     rails_test("off", "test", f"sqlite3:{tmp_path}/shop.sqlite3")
 
 
+@newer("do not report a removed guard")
+def test_rails_after_the_guard_was_removed(rails_test: RailsTest, postgres: Postgres) -> None:
+    postgres.create("rails_removed")
+    postgres.guard("rails_removed", boundary("Postgres", REPORT, transactions={}, writerRoles=["shop"]))
+    remove_guard(postgres.url("rails_removed", "postgres"), REPORT)
+    rails_test("removed", "production", postgres.url("rails_removed"))
+
+
 def rake(directory: Path, application: Path, url: str, *tasks: str, **variables: str) -> subprocess.CompletedProcess[str]:
-    environment = environment_for(directory, RAILS_ENV="development", SHOP_URL=url, **variables)
+    environment = environment_for(directory, RAILS_ENV="staging", SHOP_URL=url, **variables)
     command = ["ruby", "-rbundler/setup", "-rrake", "-e", "Rake.application.run", *tasks]
     return subprocess.run(command, cwd=application, env=environment, capture_output=True, text=True, timeout=5 * TIMEOUT)
 

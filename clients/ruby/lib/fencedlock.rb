@@ -69,7 +69,8 @@ module Fencedlock
       nil
     end
 
-    # Installs or upgrades the guard of `name` on PostgreSQL. `worker_role` is a further role that may take keys. In a migration, use `install_fencedlock_guard`.
+    # Installs or upgrades the guard of `name` on PostgreSQL. `worker_role` is a further role that may take keys.
+    # In a migration, use `install_fencedlock_guard`.
     def install(name, worker_role: nil, database: ActiveRecord::Base)
       database.connection_pool.with_connection { |adapter| adapter.fencedlock_session.install(guard_sql(name, worker_role:)) }
       nil

@@ -16,7 +16,7 @@ module Fencedlock
     # `waits` is nil unless the application has said whether the lock waits for its turn.
     def initialize(name, lock, waits)
       @name = name
-      @lock = lock.is_a?(Mutex) || lock.is_a?(MonitorMixin) || lock.is_a?(Monitor) ? lock.method(:synchronize) : lock
+      @lock = mutex?(lock) ? lock.method(:synchronize) : lock
       @waits = waits
       raise Error, SHARED if @lock.is_a?(Method) && SHARED_METHODS.include?(@lock.name)
       return if object? || @lock.respond_to?(:call)
@@ -41,8 +41,12 @@ module Fencedlock
       raise unless hides?(e, failure)
 
       @release_error = e
-      Log.warn("the lock of #{@name} was not released: #{e.message}")
+      warn_unreleased(e)
       raise failure, cause: failure.cause
+    end
+
+    def warn_unreleased(error)
+      Log.warn("the lock of #{@name} was not released: #{error.message}")
     end
 
     # Whether every caller gets its turn. That is known only of the locks of Ruby and concurrent-ruby.
@@ -58,6 +62,10 @@ module Fencedlock
     end
 
     private
+
+    def mutex?(lock)
+      [Mutex, Monitor, MonitorMixin].any? { |kind| lock.is_a?(kind) }
+    end
 
     def object?
       @lock.respond_to?(:acquire) && @lock.respond_to?(:release)

@@ -81,12 +81,13 @@ module Fencedlock
       # Returns the block as a Proc that has the current scopes. It keeps those in `kept` even after a clean end.
       def task(kept, &block)
         inherited = scopes
-        proc do |*arguments|
+        task = proc do |*arguments|
           add(running = [Task.new(inherited, kept)], TASKS_KEY)
           with(inherited) { block.call(*arguments) }
         ensure
           remove(running, TASKS_KEY)
-        end.ruby2_keywords
+        end
+        task.tap(&:ruby2_keywords)
       end
 
       def note_statement

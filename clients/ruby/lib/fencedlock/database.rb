@@ -51,9 +51,9 @@ module Fencedlock
       @pool.checkin(borrowed) if borrowed
     end
 
-    # `checkout` would add a round trip to test the connection.
+    # `checkout` would add a round trip to test the connection. A model that is loaded during the hold may have replaced the pool.
     def borrow
-      @pool.__send__(:acquire_connection, 0)
+      @pool.__send__(:acquire_connection, 0) if @pool.automatic_reconnect
     rescue ActiveRecord::ConnectionTimeoutError
       nil
     end

@@ -43,9 +43,8 @@ module Fencedlock
 
     def after_release
       return if @outcome == :failed
-      raise NothingChecked, format(IDLE, @guard.name) if @is_idle && @require_check
 
-      Log.warn_once(format(IDLE, @guard.name)) if @is_idle && @scopes.any?
+      report_idleness if @is_idle
       mark_clean_for(:everyone) if @is_clean && @outcome == :succeeded
     end
 
@@ -75,6 +74,14 @@ module Fencedlock
       return Log.warn(message) if @outcome == :failed || ![Guard::ENFORCED, Guard::TESTING].include?(mode)
 
       raise @lost = LostOwnership.new(message)
+    end
+
+    # A re-entry leaves the warning to the outer hold.
+    def report_idleness
+      message = format(IDLE, @guard.name)
+      raise NothingChecked, message if @require_check
+
+      Log.warn_once(message) if @scopes.any?
     end
 
     def failed?

@@ -104,20 +104,29 @@ module Fencedlock
     end
 
     # Runs `work` under the lock, with the grants that the block returns. If that is nil, releases the lock and starts again.
-    def acquire(work)
-      result = nil
-      must_acquire = true
+    def acquire(work, &take)
       # Kernel#loop would swallow a StopIteration from the work.
-      while must_acquire
-        must_acquire = false
-        clear_query_caches
-        synchronize do |token|
-          grants = yield token
-          must_acquire = grants.nil?
-          result = enter(grants, work) if grants
-        end
-      end
+      is_refused = true
+      is_refused, result = attempt(work, &take) while is_refused
       result
+    end
+
+    # A take is often refused because the lock has expired. No work has begun then, so the error of its release is only logged.
+    def attempt(work)
+      is_refused = false
+      result = nil
+      clear_query_caches
+      synchronize do |token|
+        grants = yield token
+        is_refused = grants.nil?
+        result = enter(grants, work) if grants
+      end
+      [is_refused, result]
+    rescue StandardError => e
+      raise unless is_refused
+
+      @lock.warn_unreleased(e)
+      [true, nil]
     end
 
     def synchronize(&block)

@@ -5,7 +5,8 @@ require 'concurrent'
 module Fencedlock
   # Gives the current claims to a new thread, or to a task for an executor of concurrent-ruby.
   #
-  # A pool's thread or a timer must not get them, because it goes on to run the work of others. So a gem's own block inherits only if it is known to be one task.
+  # A pool's thread or a timer must not get them, because it goes on to run the work of others.
+  # So a gem's own block inherits only if it is known to be one task.
   module Inheritance
     ONE_TASK = %r{/(concurrent/(future|promises?|executor/simple_executor_service)|parallel)\.rb\z}
 

@@ -9,8 +9,11 @@ module Fencedlock
     end
 
     # Like the question for fencing off, but a guard that only observes counts too. It is also true if this user cannot rule one out.
-    def triggers?(lock)
-      select_value(OffMode::MYSQL_TRIGGERS.sub(OffMode::MYSQL_ENFORCES, 'true').sub('?') { SqlText.mysql_literal(lock) }) != 1
+    # The claim of a key needs a guard with keys.
+    def triggers?(scope)
+      return false if MysqlConflict::KEY_CLAIM.match?(scope.claim)
+
+      select_value(OffMode::MYSQL_TRIGGERS.sub(OffMode::MYSQL_ENFORCES, 'true').sub('?') { SqlText.mysql_literal(scope.lock) }) != 1
     end
 
     private

@@ -56,9 +56,14 @@ module Fencedlock
       return if @is_checked_in.key?(pool) || (checked? && !forwarded?)
 
       has_keys = session.keys?(self)
-      raise Guard::Missing, format(Guard::MISSING, lock) if forwarded? && !has_keys && !(@required_guard == :triggers && session.triggers?(lock))
-
+      require_triggers(session) if forwarded? && !has_keys
       @is_checked_in[pool] = has_keys && session.put_to_guard(self)
+    end
+
+    private
+
+    def require_triggers(session)
+      raise Guard::Missing, format(Guard::MISSING, lock) unless @required_guard == :triggers && session.triggers?(self)
     end
   end
 end

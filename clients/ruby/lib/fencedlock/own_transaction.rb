@@ -51,7 +51,7 @@ module Fencedlock
       scopes_of(name, keys).each { |scope| reject_second_hold(name, scope) }
 
       earlier = earlier_scopes
-      return if !KeyOrder.reverses_an_order?(earlier, [name].product(keys)) || earlier.last.enforced?
+      return if !KeyOrder.reverses_an_order?(earlier, [name].product(keys)) || enforced?(earlier.last)
 
       report(MustChange::PREFIX + format(KeyOrder::OPPOSITE, name))
     end
@@ -66,9 +66,13 @@ module Fencedlock
       adapter&.fencedlock_session&.transaction_scopes || []
     end
 
+    def enforced?(scope)
+      !test? && scope.enforced?
+    end
+
     def reject_second_hold(name, scope)
       message = format(SECOND_HOLD, name)
-      return report(message) if scope.claim.empty? || (scope.checked? && !scope.enforced?)
+      return report(message) if scope.claim.empty? || (scope.checked? && !enforced?(scope))
 
       raise Error, message if scope.guard.key_locked?(scope)
     end

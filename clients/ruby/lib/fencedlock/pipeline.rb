@@ -35,7 +35,9 @@ module Fencedlock
     # Ends a statement that was interrupted. A pooler may ignore the request, and the connection is then closed.
     def fencedlock_cancel
       Timeout.timeout(TimeLimit::SECONDS, Timeout::Error) do
+        # The server drops a request that coincides with a lock timeout of the take.
         cancel
+        cancel until block(0.25)
         fencedlock_in_pipeline? ? fencedlock_leave_pipeline : discard_results
       end
     rescue StandardError

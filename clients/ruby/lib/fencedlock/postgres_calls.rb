@@ -47,8 +47,8 @@ module Fencedlock
       !is_installed.nil?
     end
 
-    def triggers?(lock)
-      select_value(format(HAS_TRIGGERS, SqlText.postgres_literal(lock))) == true
+    def triggers?(scope)
+      select_value(format(HAS_TRIGGERS, SqlText.postgres_literal(scope.lock))) == true
     end
 
     # The lock's own `enter` checks any claim, in each transaction.

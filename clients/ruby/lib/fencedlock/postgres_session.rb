@@ -60,11 +60,19 @@ module Fencedlock
       return without_check(&statement) if status == ::PG::PQTRANS_INERROR || SqlText::MAINTENANCE.match?(code)
 
       check = (check_sql(scopes, claims) if register_statement(scopes, claims, sql))
+      noticing_purge(scopes) { send_claimed(scopes, claims, check, code, &statement) }
+    end
+
+    def send_claimed(scopes, claims, check, code, &statement)
       return pipeline(check || claims_sql(claims), &statement) if !in_transaction? && pipelines?(code)
 
       within_transaction { check ? with_check(scopes, claims, check, code, &statement) : with_setting(claims, code, &statement) }
+    end
+
+    # After a purge has dropped the lock's own function, the shared `enter` lets the hold go on.
+    def noticing_purge(scopes)
+      yield
     rescue ActiveRecord::StatementInvalid => e
-      # After a purge, the shared `enter` lets the hold go on.
       scopes.grep(HoldScope).each(&:forget_guard) if GuardErrors.kind(e) == :no_guard && e.message.include?('fencedlock')
       raise
     end

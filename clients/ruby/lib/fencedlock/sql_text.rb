@@ -12,7 +12,8 @@ module Fencedlock
     )\b/xi
     ENDING = /(commit|abort|rollback)(\s+(work|transaction))?\s*(;|\z)|(commit|abort|rollback)\b[^;]*;\s*\S/i
     DROPS_CLAIM = /\A#{BLANK}(begin|start|end)\b|(\A|;)#{BLANK}#{ENDING}/i
-    MAINTENANCE = /\A#{BLANK}((vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*|alter\s+table\b[^;]*\sdetach\s+partition\b[^;]*\sconcurrently\s*);?\s*\z/i
+    MAINTENANCE = /\A#{BLANK}((vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*|
+      alter\s+table\b[^;]*\sdetach\s+partition\b[^;]*\sconcurrently\s*);?\s*\z/xi
     # One query or write on PostgreSQL, which cannot end its transaction.
     PLAIN = /\A[\s(]*+(select|insert|update|delete|merge|with|values|table)\s[^;]*+;?\s*\z/i
     # One statement that neither reads nor writes rows. A parenthesis might call a function, and MariaDB's SET STATEMENT precedes any other.

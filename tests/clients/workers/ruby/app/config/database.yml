@@ -15,5 +15,5 @@ production: &databases
 test: *databases
 
 # Rails migrates each database of an environment, so this one has only one.
-development:
+staging:
   url: <%= ENV.fetch("SHOP_URL") %>

@@ -8,17 +8,16 @@ class MigratedTest < ActiveSupport::TestCase
   include ActiveRecord::TestFixtures
   include Holds
 
+  ENV['FENCEDLOCK_STRICT'] = 'true'
+
   test 'a test can hold a key several times, although its transaction stays open' do
     claims = Array.new(3) { hold { |fence| create('held') && fence.claim } }
     assert_equal [3, 1, true], [items.count, claims.uniq.size, Item.connection.transaction_open?]
-    assert_not_includes log, 'the code must change'
   end
 
   test "a second hold in the application's own transaction is reported" do
-    Item.transaction { 2.times { hold { create('held') } } }
-    assert_match(/the code must change: .* \(at .*migrated_test\.rb/, log)
-  ensure
-    Rails.root.join("log/#{Rails.env}.log").truncate(0)
+    error = assert_raises(Fencedlock::Error) { Item.transaction { 2.times { hold { create('held') } } } }
+    assert_includes error.message, 'the code must change'
   end
 
   test 'a former owner is refused' do
