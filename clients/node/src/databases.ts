@@ -27,7 +27,9 @@ const accesses = new WeakMap<Database, DatabaseAccess>();
 
 /** It never throws: a database that cannot be fenced fails the hold. */
 export function accessOf(database: Database): DatabaseAccess {
-  const known = accesses.get(database);
+  // A Prisma client and its extensions are one database.
+  const identity = (database as { _originalClient?: Database } | undefined)?._originalClient ?? database;
+  const known = accesses.get(identity);
   if (known) return known;
 
   const framework = frameworkOf(database);
@@ -39,7 +41,7 @@ export function accessOf(database: Database): DatabaseAccess {
     );
   }
   const access = create(database, framework);
-  if (database) accesses.set(database, access);
+  if (identity) accesses.set(identity, access);
   return access;
 }
 

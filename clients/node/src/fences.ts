@@ -93,7 +93,6 @@ export function fences(database: Database, options: Options = {}): DatabaseFence
   const access = accessOf(database);
   const ownAccess = options.takePool ? accessOf(options.takePool) : access;
   const protocol = new Protocol(ownAccess, access);
-  const requiresCheck = options.requireCheck ?? access.needsCheck;
   const isOff = () => isFencingOff(options.fencing);
 
   async function holdWith<T>(fence: Fence, name: string, keys: string[], lock: AnyLock, work: Work<T>, { reentrant }: LockOptions = {}): Promise<T> {
@@ -107,7 +106,8 @@ export function fences(database: Database, options: Options = {}): DatabaseFence
       lock,
       fence: isOff() ? skippedFence(ownAccess, name) : fence,
       isReentrant: reentrant === true,
-      requiresCheck,
+      requireCheck: options.requireCheck,
+      needsCheck: access.needsCheck,
       async work(ofKeys, active, args) {
         const result = await runWith(active, () => work(handleOf(name, ofKeys, active), ...args));
         assertFenceable();

@@ -49,8 +49,6 @@ interface PrismaClient {
 
 /** Unit tests replace the database, and switch fencing off. */
 const MOCK: Framework = { driver: "a mock", pool: noPool };
-/** A client and its extensions share one adapter, which is watched only once. */
-const prismaPools = new WeakMap<object, pools.Pool<unknown>>();
 
 function noPool(): never {
   throw new FencingError("this database has no pool that the package can use");
@@ -90,8 +88,8 @@ function prisma(client: PrismaClient): Framework {
   }
 
   instrumentPrisma(client._requestHandler.dataloader);
-  if (!prismaPools.has(adapter)) prismaPools.set(adapter, pools.prismaPool(adapter));
-  return { driver: "pg", isInstrumented: true, closer: [client._engine, "stop"], pool: () => prismaPools.get(adapter)! };
+  const pool = pools.prismaPool(adapter);
+  return { driver: "pg", isInstrumented: true, closer: [client._engine, "stop"], pool: () => pool };
 }
 
 function knex(database: Knex): Framework {

@@ -60,10 +60,10 @@ export function hasTriggers(claim: string): string {
      and exists (select from pg_catalog.pg_trigger t where t.tgfoid = g.oid and t.tgenabled <> 'D'))`;
 }
 
-/** PL/pgSQL that checks the scopes' claims, for a driver whose results the library does not read. `all` is the expression of the claims to set. */
-export function enterStatements(active: readonly Scope[], all: string): string {
+/** Adds the scopes' claims to those of the transaction and checks them, for a driver whose results the library does not read. `first` is PL/pgSQL. */
+export function enterBlock(active: readonly Scope[], first = ""): string {
   const claims = claimsOf(active);
-  const statements = [claims.some(isChecked) ? `perform fencedlock.enter(${all});` : `perform set_config('fencedlock.claim', ${all}, true);`];
+  const statements = [first, claims.some(isChecked) ? "perform fencedlock.enter(claims);" : "perform set_config('fencedlock.claim', claims, true);"];
 
   // The shared function skips a lock without a guard, and a claim that has lost its suffix.
   for (const claim of claims) {
@@ -74,5 +74,9 @@ export function enterStatements(active: readonly Scope[], all: string): string {
       statements.push(`if not (${isGuarded}) then raise using errcode = 'FL003', message = ${claimsLiteral([noGuardForClaim(lockOf(claim))])}; end if;`);
     }
   }
-  return statements.join("\n");
+
+  return `do $$ declare
+    earlier text[] := string_to_array(coalesce(current_setting('fencedlock.claim', true), ''), chr(10));
+    claims text := array_to_string(earlier || array(select c from unnest(string_to_array(${claimsLiteral(claims)}, chr(10))) c where c <> all (earlier)), chr(10));
+  begin ${statements.join("\n")} end $$`;
 }

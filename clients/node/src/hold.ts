@@ -12,8 +12,10 @@ export interface HoldRequest<T> {
   readonly lock: AnyLock;
   readonly fence: Fence;
   readonly isReentrant: boolean;
-  /** True if a hold that fences nothing is an error. */
-  readonly requiresCheck: boolean;
+  /** The application's option. */
+  readonly requireCheck: boolean | undefined;
+  /** True if the driver needs `check`. A hold without one is then an error by default. */
+  readonly needsCheck: boolean;
   /** `ofKeys` has a scope for each key, and `active` also has those of the surrounding holds. */
   work(ofKeys: readonly Scope[], active: readonly Scope[], args: readonly unknown[]): Promise<T>;
 }
@@ -92,7 +94,7 @@ class Attempt<T> {
     const message =
       `no statement was checked in the hold of ${this.request.name}. Its writes are not fenced if they use another pool or driver, ` +
       "run in another thread or without the hold's context, or are committed after the hold.";
-    if (this.request.requiresCheck) throw new NothingChecked(message);
+    if (this.request.requireCheck ?? this.request.needsCheck) throw new NothingChecked(message);
     warnOnce(message);
   }
 
@@ -111,7 +113,7 @@ class Attempt<T> {
     if (taken.isGuardRemoved) {
       const message = `the guard of ${name} was removed, so its holds are not fenced`;
       warnOnce(message);
-      if (this.request.requiresCheck) throw new NothingChecked(message);
+      if (this.request.requireCheck) throw new NothingChecked(message);
     }
   }
 

@@ -18,6 +18,8 @@ export interface TimeLimit {
 /** What differs between the connections of the drivers. */
 export interface ConnectionKind<C> {
   isBroken(client: C): boolean;
+  /** True if the statement that failed with this error may still be running, or may have left its transaction open. */
+  isInterrupted(error: unknown): boolean;
   /** Closes it although a statement is running. Its pool then discards it. */
   destroy(client: C): unknown;
 }
@@ -54,7 +56,7 @@ export class Lender<C> {
         return await deadline.race(use(lease.client));
       } catch (error) {
         isReusable = false;
-        if (deadline.hasPassed) await this.kind.destroy(lease.client);
+        if ((deadline.hasPassed || this.kind.isInterrupted(error)) && !this.kind.isBroken(lease.client)) await this.kind.destroy(lease.client);
         throw error;
       } finally {
         deadline.cancel();

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import type { DatabaseAccess, Value } from "./access";
 import { claimsOf, isChecked, lockOf, type Scope } from "./claims";
 import type { MySqlConnection } from "./driver";
-import { FencingError, isLostOwnership, LostOwnership } from "./errors";
+import { FencingError, isLostOwnership, LostOwnership, sqlstate } from "./errors";
 import { noGuardForClaim } from "./guard";
 import type { ConnectionKind, Lender } from "./lender";
 import { check, enter, literal, removeClaims } from "./mysql-check";
@@ -13,6 +13,7 @@ import { check, enter, literal, removeClaims } from "./mysql-check";
 const MISSING_ROUTINE: unknown[] = [1049, 1305, 1370];
 const NO_ACCESS_TO_SCHEMA = 1044;
 const IN_TRANSACTION = 1568;
+const INTERRUPTED = "70100";
 /** The position of that value in PostgreSQL's begin_hold. */
 const MAY_BLOCK = 3;
 
@@ -38,7 +39,12 @@ const seesNoEnforcingGuard = (lock: string) => `select not exists (
 const seesTriggers = (lock: string) => `select count(*) > 0 from information_schema.triggers
  where left(trigger_name, 11) = 'fencedlock_' and locate(cast(concat(${lock}, '=') as binary), cast(action_statement as binary)) > 0`;
 
-export const MYSQL_CONNECTION: ConnectionKind<MySqlConnection> = { isBroken: ({ stream }) => stream.destroyed, destroy: (connection) => connection.destroy() };
+export const MYSQL_CONNECTION: ConnectionKind<MySqlConnection> = {
+  isBroken: ({ stream }) => stream.destroyed,
+  // KILL QUERY bypasses the handlers with which a procedure rolls back.
+  isInterrupted: (error) => sqlstate(error) === INTERRUPTED,
+  destroy: (connection) => connection.destroy(),
+};
 
 export function mysqlAccess(lender: Lender<MySqlConnection>): DatabaseAccess {
   const reviewed = new WeakSet<Scope>();

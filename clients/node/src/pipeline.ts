@@ -16,6 +16,8 @@ export function pipelined(client: Client, first: string, config: QueryConfig, ca
   const original = Object.getPrototypeOf(query) as Query;
   let isFirstComplete = false;
 
+  // The client reads this from the object that it is given, and the constructor does not copy it.
+  query.query_timeout = config.query_timeout;
   query.requiresPreparation = () => true;
   query.prepare = (connection) => {
     connection.parse({ text: first });

@@ -4,7 +4,7 @@
 
 import { claimsOf, countAsRunning, processWide, type Scope, scopes } from "./claims";
 import { FencingError, translate } from "./errors";
-import { claimsLiteral, enterStatements } from "./guard";
+import { enterBlock } from "./guard";
 import type { PostgresJs } from "./pools";
 import { simulatedLoss } from "./simulation";
 import { plan } from "./sql";
@@ -22,7 +22,7 @@ interface Query extends Promise<unknown> {
   streaming?: boolean;
   run?: (this: Query) => void;
   resolve(result: unknown): void;
-  reject(error: unknown): void;
+  reject(error: Error): void;
 }
 
 interface Reserved {
@@ -74,7 +74,7 @@ export function instrumentPostgresJs(sql: PostgresJs): boolean {
       try {
         if (this.handler.options && known.instrumented.has(this.handler.options)) addClaims(this);
       } catch (error) {
-        return this.reject(error);
+        return this.reject(error as Error);
       }
       run.call(this);
     };
@@ -111,13 +111,9 @@ function needsClaim(query: Query, text: string, isAlone: boolean): boolean {
   return true;
 }
 
-function enter(active: readonly Scope[]): string {
-  return `do $$ begin ${enterStatements(active, claimsLiteral(claimsOf(active)))} end $$`;
-}
-
 function sendInTransaction(query: Query, handler: Handler, active: readonly Scope[]): void {
   const state = [known.endings, ...claimsOf(active)].join("\n");
-  const entering = known.entered.get(handler) === state ? undefined : sendText(query, handler, enter(active));
+  const entering = known.entered.get(handler) === state ? undefined : sendText(query, handler, enterBlock(active));
   known.entered.set(handler, state);
   // A check that was never sent, as after a cancellation, has not aborted the transaction.
   entering?.catch(() => known.entered.delete(handler));
@@ -133,12 +129,12 @@ async function sendAlone(query: Query, session: Session, active: readonly Scope[
     const reserving = session.reserve();
     reserved = reserving instanceof Promise ? await reserving : reserving;
   } catch (error) {
-    return query.reject(error);
+    return query.reject(error as Error);
   }
 
   let committing: Promise<unknown> | undefined;
   const commit = () => (committing ??= sendText(query, reserved.handler, "commit").finally(() => reserved.release()));
-  settleAfter(query, active, sendText(query, reserved.handler, `begin; ${enter(active)}`), commit);
+  settleAfter(query, active, sendText(query, reserved.handler, `begin; ${enterBlock(active)}`), commit);
   reserved.handler(query);
   if (!query.cursorFn) commit().catch(() => {});
 }
@@ -147,7 +143,7 @@ async function sendAlone(query: Query, session: Session, active: readonly Scope[
 function settleAfter(query: Query, active: readonly Scope[], entering: Promise<unknown> | undefined, finish: () => Promise<unknown> | undefined): void {
   const [resolve, reject] = [query.resolve.bind(query), query.reject.bind(query)];
   const stopCounting = countAsRunning(active);
-  const outcome = new Promise((succeed, fail) => Object.assign(query, { resolve: succeed, reject: fail }));
+  const outcome = new Promise((succeed, fail) => void Object.assign(query, { resolve: succeed, reject: fail }));
   const settle = async () => {
     await Promise.allSettled([entering, outcome]);
     const finishing = finish();
@@ -159,7 +155,7 @@ function settleAfter(query: Query, active: readonly Scope[], entering: Promise<u
   };
   settle()
     .finally(stopCounting)
-    .then(resolve, (error: unknown) => reject(translate(error)));
+    .then(resolve, (error: Error) => reject(translate(error)));
 }
 
 function sendText(model: Query, handler: Handler, text: string): Promise<unknown> {

@@ -1,11 +1,11 @@
 // The library's statements for PostgreSQL.
 
 import { type DatabaseAccess, endedEarly, notInTransaction, type Routine, type Run } from "./access";
-import { claimsOf, type Scope } from "./claims";
+import { claimsOf } from "./claims";
 import { isAnyTransactionOpen } from "./connection";
 import type { Client } from "./driver";
-import { findError, isMissingFunction, sqlstate } from "./errors";
-import { claimsLiteral, enterStatements, literal, lockFunction } from "./guard";
+import { FencingError, findError, isMissingFunction, sqlstate } from "./errors";
+import { claimsLiteral, enterBlock, literal, lockFunction } from "./guard";
 import { assertFencedAndIdle } from "./instrument";
 import type { ConnectionKind, Lender, TimeLimit } from "./lender";
 import type { PostgresJs } from "./pools";
@@ -24,12 +24,8 @@ const maySkipFence = (name: string) => `select count(*) = 0 from pg_catalog.pg_p
 
 const NO_TRANSACTION = "25P01";
 
-// The previous statement's setting is still there only if both ran in one transaction. The claims of earlier checks stay.
-const applyClaims = (active: readonly Scope[]) => `do $$ declare claims text := current_setting('fencedlock.checking', true); begin
-  if coalesce(claims, '') = '' then raise 'no transaction is open' using errcode = '${NO_TRANSACTION}'; end if;
-  claims := concat_ws(chr(10), nullif(nullif(current_setting('fencedlock.claim', true), ''), claims), claims);
-  ${enterStatements(active, "claims")}
-end $$`;
+// The previous statement's setting is still there only if both ran in one transaction.
+const REQUIRE_TRANSACTION = `if coalesce(current_setting('fencedlock.checking', true), '') = '' then raise 'no transaction is open' using errcode = '${NO_TRANSACTION}'; end if;`;
 
 // The claims end with the transaction.
 const requireClaims = (claims: readonly string[]) => `do $$ begin
@@ -43,10 +39,15 @@ type Send = (text: string, limit?: TimeLimit) => Promise<unknown>;
 
 function ignore(): void {}
 
-export const PG_CLIENT: ConnectionKind<Client> = { isBroken: (client) => client._queryable === false, destroy: (client) => client.end() };
+export const PG_CLIENT: ConnectionKind<Client> = {
+  isBroken: (client) => client._queryable === false,
+  // Only the server's errors have a severity. That of query_timeout has none.
+  isInterrupted: (error) => !(error instanceof FencingError) && !Object.hasOwn(error as object, "severity"),
+  destroy: (client) => client.end(),
+};
 
-/** It connects again by itself. */
-export const POSTGRES_JS_CLIENT: ConnectionKind<PostgresJs> = { isBroken: () => false, destroy: (sql) => sql.end({ timeout: 0 }) };
+/** It connects again by itself, and is never one of the application's. */
+export const POSTGRES_JS_CLIENT: ConnectionKind<PostgresJs> = { isBroken: () => false, isInterrupted: () => false, destroy: (sql) => sql.end({ timeout: 0 }) };
 
 export function nodePostgresAccess(lender: Lender<Client>): DatabaseAccess {
   async function send(client: Client, text: string): Promise<unknown> {
@@ -89,8 +90,8 @@ function access(send: Send, needsCheck: boolean, mayBeInTransaction: () => boole
       const claims = claimsOf(active);
       if (claims.length === 0) return work?.();
 
-      await run(`set local fencedlock.checking = ${claimsLiteral(claims)}`);
-      await runInTransaction(run, applyClaims(active), notInTransaction);
+      await run("set local fencedlock.checking = on");
+      await runInTransaction(run, enterBlock(active, REQUIRE_TRANSACTION), notInTransaction);
       if (!work) return undefined;
 
       const result = await work();

@@ -12,6 +12,8 @@ import { sharedTurn, underTraffic } from "./traffic.mjs";
 const url = process.env.DATABASE_URL;
 const isMySql = url.startsWith("mysql:");
 const isChecked = process.env.GUARD === "checked";
+// Its statements carry the claims of their context anyway, also in a chained transaction.
+const isPrisma = process.env.STACK.startsWith("prisma");
 const STALE_WRITES = process.env.CLIENTS_ALL ? 1000 : 80;
 const REPORT = "test/report";
 const free = () => () => {};
@@ -103,7 +105,7 @@ test("a second check keeps the claim of the first", async () => {
     ),
   );
   await insert("web");
-  assert.deepEqual(await rows(), [["both", `${outer}\n${inner}`], ["after", isMySql ? outer : `${outer}\n${inner}`], ["web", ""]]);
+  assert.deepEqual(await rows(), [["both", `${outer}\n${inner}`], ["after", isMySql || (isPrisma && !isChecked) ? outer : `${outer}\n${inner}`], ["web", ""]]);
 });
 
 test("a check outside a transaction, or with a function that returns no query, fails before the work", async () => {
@@ -178,8 +180,9 @@ if (isChecked) {
       while ((await query(waitingTakes)).length === 0) assert.equal(isTaken, false);
       await insert("last", transaction);
     };
-    const claim = await hold(({ check, claim }) => stack.transaction((transaction) => check(runIn(transaction), () => work(transaction))).then(() => claim));
-    await take;
+    let claim;
+    const holding = hold((held) => ((claim = held.claim), stack.transaction((transaction) => held.check(runIn(transaction), () => work(transaction))).then(() => take)));
+    await assert.rejects(holding, /was lost before it ended/);
     assert.match(claim, /-checked$/);
     assert.deepEqual(await rows(), [["last", claim]]);
   });
@@ -240,9 +243,14 @@ if (isMySql) {
     assert.deepEqual(await rows(), [["web", ""]]);
   });
 } else {
-  test("a commit inside a check is reported", async () => {
-    const work = ({ check }) => stack.transaction((transaction) => check(runIn(transaction), () => stack.run(transaction, "commit and chain")));
-    await assert.rejects(hold(work), { name: "FencingError", message: /ended inside check/ });
+  test("a commit inside a check is reported, unless the next transaction is fenced too", async () => {
+    const work = ({ check }) => stack.transaction((transaction) => check(runIn(transaction), () => stack.run(transaction, "commit and chain").then(() => insert("chained", transaction))));
+    const claim = await hold((held) => work(held).then(() => held.claim));
+    assert.deepEqual(await rows(), [["chained", claim]]);
+    if (!isPrisma) {
+      const commit = ({ check }) => stack.transaction((transaction) => check(runIn(transaction), () => stack.run(transaction, "commit and chain")));
+      await assert.rejects(hold(commit), { name: "FencingError", message: /ended inside check/ });
+    }
   });
 
   test("a check without the work lasts until the transaction ends, also after the hold", async () => {

@@ -23,6 +23,8 @@ beforeEach(async () => {
 
 const hold = (lock, work, options) => fences(pool).hold(REPORT, key, lock, work, options);
 const takeOver = () => detach(() => fences(pool).revoke(REPORT, key));
+const takeWithoutHold = (ofKey) =>
+  detach(async () => (await pool.query("select fencedlock.take_checked($1, fencedlock.ticket($1), $2) as claim", [REPORT, ofKey])).rows[0].claim);
 const read = async () => (await pool.query("select n from counters where run = $1", [key])).rows[0].n;
 const write = (n) => pool.query("update counters set n = $1 where run = $2", [n, key]);
 const increment = async () => write((await read()) + 1);
@@ -158,11 +160,22 @@ test("a shared lock is released without a take, and an exclusive one works", asy
   assert.match(claim, /-checked$/);
 });
 
+test("a take that exceeds query_timeout leaves no busy connection in the pool", async (context) => {
+  const impatient = new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 1, query_timeout: 1500 });
+  context.after(() => impatient.end());
+  const former = await pool.connect();
+  await former.query("begin");
+  await former.query("select fencedlock.enter($1)", [await takeWithoutHold(key)]);
+
+  await assert.rejects(fences(impatient).hold(REPORT, key, free, assert.fail), /Query read timeout/);
+  const connections = impatient.totalCount;
+  await former.query("rollback").finally(() => former.release());
+
+  assert.equal(connections, 0);
+});
+
 test("a key arrives unchanged, whichever characters it has", async () => {
   const keys = ["it's", "back\\slash\\", "é😀", "$1 ? :name", "line\nbreak"].map((text) => key + text);
-  for (const each of keys) {
-    const work = () => detach(() => pool.query("select fencedlock.take_checked($1, fencedlock.ticket($1), $2)", [REPORT, each]));
-    await assert.rejects(fences(pool).hold(REPORT, each, free, work), LostOwnership);
-  }
+  for (const each of keys) await assert.rejects(fences(pool).hold(REPORT, each, free, () => takeWithoutHold(each)), LostOwnership);
   await assert.rejects(fences(pool).hold(REPORT, "a\0b", free, assert.fail), /invalid Unicode escape/);
 });

@@ -22,7 +22,8 @@ export function copy(pool, transaction, row) {
 }
 
 function plain(options) {
-  const pool = new pg.Pool(options).on("error", () => {});
+  // A test may stop its pooler while a borrowed client is still in a transaction.
+  const pool = new pg.Pool(options).on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
   return {
     database: pool,
     close: () => pool.end(),

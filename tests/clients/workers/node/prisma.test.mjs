@@ -129,7 +129,7 @@ test("the README's migration installs the guard, and the call at start-up keeps 
   context.after(() => migrated.$disconnect());
   await assert.rejects(hold(migrated, assert.fail), /has no guard for test\/report.*fences.install\(\)/);
 
-  // Prisma Migrate sends the file as one simple query. Its own engine is a download that the tests do without.
+  // Prisma Migrate sends a file of one statement as a simple query. Its own engine is a download that the tests do without.
   const migration = execFileSync(process.execPath, ["-p", `require("fencedlock").guardSql("${REPORT}")`], { encoding: "utf8" });
   const owner = new pg.Client(process.env.UNGUARDED_URL);
   await owner.connect();
