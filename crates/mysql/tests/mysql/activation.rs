@@ -13,6 +13,7 @@ use serde_json::json;
 async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64, pause: f32) -> u64 {
     activate(backend, first).await;
     let (epoch, has_written) = (Cell::new(first), Cell::new(0));
+    let may_conflict = server.has_snapshot_isolation();
     let write = async || {
         let mut session = server.session("worker").await;
         session
@@ -26,7 +27,9 @@ async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64, pa
             );
             match session.code(&sql).await {
                 OK => has_written.set(has_written.get().max(mine)),
-                NOT_OWNER | SNAPSHOT_CONFLICT => _ = session.text("rollback").await,
+                code if code == NOT_OWNER || code == SNAPSHOT_CONFLICT && may_conflict => {
+                    session.text("rollback").await;
+                }
                 code => panic!("{level}: error {code}"),
             }
         }

@@ -34,7 +34,7 @@ async fn key_owner(server: &Server, key: &str) -> Session {
 
 /// Three workers increment a counter by reading and then writing it. Returns the number of lost updates.
 async fn lost_updates(server: &Server, level: &str) -> u32 {
-    let committed = Cell::new(0);
+    let (committed, may_conflict) = (Cell::new(0), server.has_snapshot_isolation());
     key_owner(server, "n")
         .await
         .text("update app.t set v = '0'")
@@ -57,7 +57,9 @@ async fn lost_updates(server: &Server, level: &str) -> u32 {
             match session.code(&write).await {
                 OK => committed.set(committed.get() + 1),
                 // The server may break a deadlock between two writers and a take.
-                NOT_OWNER | SNAPSHOT_CONFLICT | 1213 => {
+                code if [NOT_OWNER, 1213].contains(&code)
+                    || code == SNAPSHOT_CONFLICT && may_conflict =>
+                {
                     _ = session.text("rollback; do sleep(rand() / 20)").await
                 }
                 code => panic!("error {code}"),
