@@ -465,6 +465,29 @@ impl Session {
         .await
     }
 
+    /// The answer to a hold of `team/a` whose lock waits, and which has no ticket.
+    pub async fn begin_waiting_hold(&mut self, key: &str) -> String {
+        self.text(&format!(
+            "call fencedlock.begin_hold('team/a', '{key}', null, true, null)"
+        ))
+        .await
+    }
+
+    /// Begins a hold of a free key of `team/a`, and returns its claim.
+    pub async fn hold(&mut self, key: &str) -> String {
+        let answer = self.begin_waiting_hold(key).await;
+        assert!(answer.starts_with("taken "), "{answer}");
+        answer.rsplit(' ').next().unwrap().to_owned()
+    }
+
+    /// The answer to the end of a hold of `team/a`.
+    pub async fn end_hold(&mut self, claims: &str, has_succeeded: bool) -> String {
+        self.text(&format!(
+            "call fencedlock.end_hold('team/a', '{claims}', {has_succeeded})"
+        ))
+        .await
+    }
+
     /// Begins a checked transaction, and returns the number of the error or [`OK`]. A refused one is rolled back.
     pub async fn begin_checked(&mut self, claims: &str) -> u16 {
         let code = self

@@ -22,7 +22,9 @@ use crate::{
         activate, blockers, checked,
         context::Context,
         incarnation, install, keys,
-        template::{CHECKED_SUFFIX, ENTER, OLD_SNAPSHOT, SCHEMA, TAKE_CHECKED, Template},
+        template::{
+            BEGIN_HOLD, CHECKED_SUFFIX, ENTER, OLD_SNAPSHOT, SCHEMA, TAKE_CHECKED, Template,
+        },
     },
 };
 
@@ -466,7 +468,30 @@ impl MySqlCanary<'_> {
             let result = self.control.run(&sql).await;
             answers.add(probe, variant_outcome(description, result, expected));
         }
+
+        if self.template().has_keys {
+            self.probe_holds(answers).await;
+        }
         Ok(())
+    }
+
+    /// Probes the take of the worker libraries, while the key has an owner. It answers a refusal without an error.
+    async fn probe_holds(&mut self, answers: &mut ProbeResults) {
+        let lock = literal(&self.template().lock);
+        for (description, ticket, is_waiting_lock) in [
+            ("a hold with a stale ticket", "1", false),
+            ("a hold without a ticket beside the owner", "null", true),
+        ] {
+            let call = format!(
+                "call {SCHEMA}.{BEGIN_HOLD}({lock}, '{}', {ticket}, {is_waiting_lock}, null)",
+                self.key
+            );
+            let outcome = match self.control.one(&call).await {
+                Ok(answer) if answer.text(0).starts_with("refused ") => Outcome::Passed,
+                result => variant_outcome(description, result.map(drop), Some(STALE_TICKET)),
+            };
+            answers.add(Probe::AncientRefused, outcome);
+        }
     }
 
     /// The writes under several claims, under claims that are not fresh, and as a user in `sharedWith`.

@@ -124,6 +124,9 @@ async fn every_change_of_the_guard_is_noticed_and_repaired() {
     for change in [
         "drop procedure fencedlock.enter; create definer = fencedlock_guard procedure fencedlock.enter(claims blob) do 0",
         "drop procedure fencedlock.take_checked",
+        "drop procedure fencedlock.begin_hold",
+        "drop procedure fencedlock.end_hold; create definer = fencedlock_guard procedure fencedlock.end_hold() do 0",
+        "drop table fencedlock.ended_holds",
         "update fencedlock.check_modes set is_enforced = false",
         "drop table fencedlock.check_modes",
         "update fencedlock.guards set key_writers = '\\nworker\\n'",
@@ -156,6 +159,11 @@ async fn the_proof_finds_each_defect() {
         ("if checked and true", "if false"),
         ("if(checked, '-checked', '')", "''"),
         ("ticket < ", "-1 > "),
+        ("needs_free_key = true", "needs_free_key = false"),
+        (
+            "if is_waiting_lock or pairs",
+            "set ticket = greatest(ticket, 2); if is_waiting_lock or pairs",
+        ),
         // Only the first claim.
         (
             "rest = substring(rest, locate(concat('-checked', x'0a'), rest) + 9)",
@@ -272,6 +280,9 @@ async fn one_command_gives_a_test_server_a_guard_and_leaves_an_operators_guard_a
     assert_eq!(tests.text(&state).await, "optional");
     let mode = "call fencedlock.claim_state('team/a', 'team/a=mode')";
     assert_eq!(tests.text(mode).await, "testing");
+    assert_eq!(tests.end_hold(&current, true).await, "testing optional");
+    let answer = tests.begin_waiting_hold("k").await;
+    assert!(answer.starts_with("taken testing optional "), "{answer}");
 
     let remove = ["remove", "a_for_tests", "-n", "team", "--purge"];
     Server::guard_command(&server.url("admin"), &remove).unwrap();

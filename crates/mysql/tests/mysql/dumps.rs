@@ -95,6 +95,8 @@ async fn checked_transactions_work_after_a_restore_and_in_an_opened_copy() {
         ],
         [NOT_OWNER, OK]
     );
+    assert_eq!(dev.end_hold(&taken, true).await, "enforced required");
+    dev.hold("k").await;
 }
 
 #[tokio::test]
@@ -264,6 +266,11 @@ mod extended {
                 .await;
                 let taken = dev.take_checked("k").await.unwrap();
                 assert_eq!(dev.write_checked(&taken).await, OK, "{case}");
+
+                let held = dev.hold("new").await;
+                assert_eq!(dev.write_checked(&held).await, OK, "{case}");
+                let ended = dev.end_hold(&held, true).await;
+                assert_eq!(ended == "removed unknown", !has_fences, "{case}: {ended}");
             }
             let error = Server::guard_command(&original.url("admin"), &CONFIRMED).unwrap_err();
             assert!(error.contains("not a copy"), "{error}");

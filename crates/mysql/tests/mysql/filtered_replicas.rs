@@ -71,6 +71,9 @@ async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
                 .unfinished(),
             None
         );
+        let mut worker = primary.session("worker").await;
+        let claim = worker.hold("k").await;
+        worker.end_hold(&claim, true).await;
         for replica in &replicas {
             assert_follows(&primary, replica).await;
         }

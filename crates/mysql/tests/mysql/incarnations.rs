@@ -152,6 +152,10 @@ async fn no_claim_or_ticket_of_a_key_survives_a_loss() {
             STALE_TICKET,
             "{loss:?}"
         );
+
+        // The key has no owner, although its last hold has not ended.
+        assert_eq!(worker.end_hold(&former, true).await, "enforced lost");
+        assert_valid(&server, &worker.hold("k").await).await;
     }
 }
 

@@ -366,7 +366,7 @@ async fn a_purge_leaves_nothing_once_the_last_boundary_is_gone() {
     let left = format!(
         "select table_name from information_schema.tables where locate('{id}', table_name); select routine_name from \
          information_schema.routines where locate('{id}', routine_name); use fencedlock; select * from key_fences; \
-         select * from key_extensions; select * from openings; select * from fences where guard = '{id}'"
+         select * from key_extensions; select * from ended_holds; select * from openings; select * from fences where guard = '{id}'"
     );
     assert_eq!(
         (server.sql(&left).as_str(), worker.code(INSERT).await),

@@ -22,6 +22,7 @@ mod dumps;
 mod events;
 mod filtered_replicas;
 mod fleet;
+mod holds;
 mod incarnations;
 mod init;
 mod installation;
