@@ -19,7 +19,7 @@ use super::{
         bypass::CatalogueFacts,
         coverage::base_tables,
         grants::{self, Grantee},
-        server::{failover_limit, server_bypasses},
+        server::server_bypasses,
     },
     connection::{
         error::{Error, Result},
@@ -273,7 +273,6 @@ impl Diagnosis {
         );
 
         findings.add(&FindingReason::NotDurable, server.not_durable());
-        findings.extend(failover_limit(template, server, installed));
 
         findings.add(
             &FindingReason::TargetShared,

@@ -17,10 +17,7 @@ use fencedlock_store::{
 use tokio::time::Instant;
 
 use super::{
-    audit::{
-        bypass::CatalogueFacts,
-        server::{failover_limit, server_bypasses},
-    },
+    audit::{bypass::CatalogueFacts, server::server_bypasses},
     connection::{
         error::{Error, Result},
         own_grants::OwnGrants,
@@ -217,7 +214,6 @@ impl Examiner<'_> {
         let is_sound = self.report.is_sound();
         if is_sound {
             self.install_and_repair(&definers).await?;
-            self.report_failover_risk();
         }
 
         self.identify();
@@ -236,7 +232,9 @@ impl Examiner<'_> {
         self.require_declared_tables(&definers)?;
 
         self.read_records().await?;
-        if template.mode == GuardMode::Enforce {
+        if template.mode == GuardMode::Enforce
+            && self.installed.binds_claims(&self.context.template)
+        {
             self.probe().await?;
         }
 
@@ -450,19 +448,7 @@ impl Examiner<'_> {
 
         let digest = privileges.digest(&own);
         let definers = Definers::read(session, privileges, &own).await?;
-        self.report_failover_risk();
         Ok((digest, definers))
-    }
-
-    /// Reports the limit of a guard that does not bind its claims to the incarnation yet, or withdraws it after the upgrade.
-    fn report_failover_risk(&mut self) {
-        let findings = &mut self.report.findings;
-        findings.remove(&FindingReason::Limit(LimitName::FailoverMayForget));
-        findings.extend(failover_limit(
-            &self.context.template,
-            &self.server,
-            &self.installed,
-        ));
     }
 
     /// Installs or upgrades the guard, and gives its objects the right definer.
@@ -497,15 +483,19 @@ impl Examiner<'_> {
             && template.version == Version::Current
             && !self.installed.binds_claims(template)
         {
+            // Without an obstacle, a replica has connected since the audit.
             let remedy = self.obstacle_to_upgrade(definers);
-            let note = remedy.map(|remedy| earlier_release(Version::WithoutIncarnations, &remedy));
-            self.report.findings.add_notes(note);
+            self.report_postponed_upgrade(
+                remedy
+                    .as_deref()
+                    .unwrap_or("the operator will retry the upgrade"),
+            );
         }
         result
     }
 
-    /// Switches to the current version of the guard, unless its routines may not be created. The earlier version is
-    /// then proven as it is.
+    /// Switches to the current version of the guard, unless its routines may not be created. The earlier version
+    /// then stays in force, without a proof.
     async fn choose_version(&mut self, definers: &Definers, definer: Definer) -> Result<()> {
         if self.context.template.version == Version::Current {
             return Ok(());
@@ -532,9 +522,18 @@ impl Examiner<'_> {
             }
         };
 
-        let note = earlier_release(self.context.template.version, &remedy);
-        self.report.findings.add_notes([note]);
+        self.report_postponed_upgrade(&remedy);
         Ok(())
+    }
+
+    /// Voids the proof of a guard that does not bind its claims to the incarnation. The attempt continues without probes,
+    /// because the guard's floor, keys and counts still need their upkeep.
+    fn report_postponed_upgrade(&mut self, remedy: &str) {
+        let message = earlier_release(&self.context.template, remedy);
+        self.report.voids_proof = true;
+        self.report
+            .findings
+            .push(Finding::failed_check(message, None));
     }
 
     /// What a user must do before the operator may create the routines of the current version.
@@ -701,15 +700,16 @@ impl Examiner<'_> {
     }
 }
 
-/// The note on a guard whose upgrade is postponed.
-fn earlier_release(version: Version, remedy: &str) -> String {
-    let consequence = if version.has_fresh_claims() {
-        "a restore or a failover can admit a former owner"
+/// Why a guard whose upgrade is postponed has no proof.
+fn earlier_release(template: &Template, remedy: &str) -> String {
+    let holds = if template.has_keys {
+        ", and this release's worker libraries cannot take keys"
     } else {
-        "the worker libraries cannot take keys, and a transaction's snapshot starts at its first write and can miss \
-         later commits of other writers"
+        ""
     };
-    format!("the guard is from an earlier release, so {consequence}: {remedy}")
+    format!(
+        "the guard is from an earlier release, so a restore or a failover can admit a former owner{holds}: {remedy}"
+    )
 }
 
 /// The limit that applies until a writer has used a valid claim.
@@ -717,7 +717,7 @@ fn no_claim_seen(template: &Template) -> Finding {
     if template.has_tables {
         return sql_rules::no_claim_seen("user", "spec.mysql.writerUsers");
     }
-    let detail = "no user in spec.mysql.writerUsers has called fencedlock.take_checked yet, so the workers may be \
+    let detail = "no user in spec.mysql.writerUsers has taken a key yet, so the workers may be \
                   running without the library: run a worker once, and allow a minute";
     Finding::limit(LimitName::NoClaimSeen, detail)
 }

@@ -1,11 +1,10 @@
 //! Finds the bypasses that follow from the server's settings and use. Proofs and polls both call it.
 
-use fencedlock_core::api::LimitName;
 use fencedlock_rules::findings::finding::Finding;
 
 use crate::{
     connection::{error::Result, server::Server, session::Session},
-    guard::{installed::Installed, template::Template},
+    guard::template::Template,
 };
 
 /// The ways in which the server's settings and use let a write pass the guard's checks.
@@ -38,18 +37,4 @@ pub(crate) async fn server_bypasses(
     Ok(found
         .map(|(_, text)| Finding::bypass(false, text))
         .collect())
-}
-
-/// The limit of a guard of an earlier version, if a promoted replica may lack its fence.
-pub(crate) fn failover_limit(
-    template: &Template,
-    server: &Server,
-    installed: &Installed,
-) -> Option<Finding> {
-    let is_earlier = installed.has_guard() && !installed.binds_claims(template);
-    let detail = server.failover_risk().filter(|_| is_earlier)?;
-    Some(Finding::limit_with_remedy(
-        LimitName::FailoverMayForget,
-        detail,
-    ))
 }

@@ -1,4 +1,4 @@
-//! Reads the server's identity and settings, and evaluates them: support, durability and failover.
+//! Reads the server's identity and settings, and evaluates them: support and durability.
 
 use std::collections::BTreeMap;
 
@@ -10,22 +10,15 @@ use super::{
 
 const QUERY: &str = "show global variables where variable_name in ('server_uuid', 'server_uid', 'hostname', \
     'log_bin', 'binlog_format', 'sync_binlog', 'innodb_flush_log_at_trx_commit', 'wsrep_on', 'aurora_version', \
-    'group_replication_group_name', 'group_replication_single_primary_mode', 'performance_schema') or \
-    variable_name like 'rpl_semi_sync_%'; show global status where variable_name like 'Rpl_semi_sync_%' or variable_name = \
-    'Com_xa_prepare'; select 'readers', count(*) from information_schema.processlist where command like \
-    'Binlog Dump%'; select 'appliers', count(*) from information_schema.processlist where user = 'system user' \
-    and (command like 'Slave%' or command in ('Connect', 'Query'))";
-
-/// A semi-synchronous timeout that counts as infinite, in milliseconds: 49 days, the most that every server
-/// accepts.
-const INFINITE_TIMEOUT: u64 = 4_294_967_295;
+    'group_replication_group_name', 'group_replication_single_primary_mode', 'performance_schema'); show global \
+    status where variable_name = 'Com_xa_prepare'; select 'readers', count(*) from information_schema.processlist \
+    where command like 'Binlog Dump%'; select 'appliers', count(*) from information_schema.processlist where user = \
+    'system user' and (command like 'Slave%' or command in ('Connect', 'Query'))";
 
 /// The server's variables and status, by lower-case name.
 pub(crate) struct Server {
     values: BTreeMap<String, String>,
-    /// Whether the semi-synchronous settings say master and slave instead of source and replica.
-    has_old_names: bool,
-    /// How many are connected.
+    /// How many replicas are connected.
     replicas: u64,
 }
 
@@ -43,21 +36,13 @@ impl Server {
     }
 
     fn new(values: BTreeMap<String, String>) -> Self {
-        let has_old_names = values.contains_key("rpl_semi_sync_master_enabled");
-        let name = |name: String| {
-            name.to_lowercase()
-                .replace("master", "source")
-                .replace("slave", "replica")
-        };
-
         let values = values
             .into_iter()
-            .map(|(key, value)| (name(key), value))
+            .map(|(key, value)| (key.to_lowercase(), value))
             .collect();
 
         Self {
             values,
-            has_old_names,
             replicas: 0,
         }
     }
@@ -145,51 +130,6 @@ impl Server {
         ))
     }
 
-    /// The number of replicas that a commit currently waits for. Another semi-synchronous client may acknowledge it in
-    /// the place of one.
-    fn awaited_replicas(&self) -> u64 {
-        if !self.is_on("rpl_semi_sync_source_status") {
-            return 0;
-        }
-
-        let others = self
-            .count("rpl_semi_sync_source_clients")
-            .saturating_sub(self.replicas);
-        self.count("rpl_semi_sync_source_wait_for_replica_count")
-            .max(1)
-            .saturating_sub(others)
-    }
-
-    /// The cause, if a promoted replica may lack the fence.
-    pub(crate) fn failover_risk(&self) -> Option<String> {
-        let is_waiting = self.is_on("rpl_semi_sync_source_status");
-        let gives_up = self.count("rpl_semi_sync_source_timeout") < INFINITE_TIMEOUT
-            || !self.is_on("rpl_semi_sync_source_wait_no_replica");
-
-        let cause = if self.is_aurora() || self.is_in_group() {
-            "the operator cannot verify what this cluster keeps in a failover".to_owned()
-        } else if self.is_on("rpl_semi_sync_source_enabled") && !is_waiting {
-            "semi-synchronous replication has fallen back to asynchronous".to_owned()
-        } else if self.replicas > self.awaited_replicas() {
-            "a commit does not wait for every replica".to_owned()
-        } else if is_waiting && gives_up {
-            "semi-synchronous replication can fall back to asynchronous".to_owned()
-        } else {
-            return None;
-        };
-
-        let (source, replica) = if self.has_old_names {
-            ("master", "slave")
-        } else {
-            ("source", "replica")
-        };
-        Some(format!(
-            "{cause}, so a promoted server may admit a former owner: make every replica semi-synchronous with \
-             rpl_semi_sync_{source}_timeout={INFINITE_TIMEOUT} and rpl_semi_sync_{source}_wait_no_{replica}=ON, or \
-             accept the limit in spec.riskAcceptance.covers"
-        ))
-    }
-
     /// Whether the server applies changes of another server. They fire no triggers.
     pub(crate) fn is_replica(&self) -> bool {
         self.count("appliers") > 0 && !self.is_in_group()
@@ -209,13 +149,11 @@ mod tests {
         let pairs = settings
             .split_whitespace()
             .filter_map(|pair| pair.split_once('='));
-        let mut server = Server::new(
+        Server::new(
             pairs
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .collect(),
-        );
-        server.replicas = server.count("replicas");
-        server
+        )
     }
 
     #[test]
@@ -234,51 +172,6 @@ mod tests {
             assert_eq!(
                 cause.map(|cause| cause.contains(expected.unwrap())),
                 expected.map(|_| true),
-                "{settings}"
-            );
-        }
-    }
-
-    #[test]
-    fn failover_is_safe_only_if_every_replica_acknowledges() {
-        let semi = "rpl_semi_sync_source_enabled=ON rpl_semi_sync_source_timeout=4294967295 \
-                    rpl_semi_sync_source_wait_no_replica=ON rpl_semi_sync_source_status";
-        for (settings, is_risk) in [
-            ("replicas=0".to_owned(), false),
-            ("replicas=1".to_owned(), true),
-            ("aurora_version=3".to_owned(), true),
-            (format!("{semi}=ON replicas=1"), false),
-            (
-                format!("{semi}=ON replicas=1 rpl_semi_sync_source_timeout=3600000"),
-                true,
-            ),
-            (
-                format!("{semi}=ON replicas=0 rpl_semi_sync_source_timeout=10000"),
-                true,
-            ),
-            (
-                format!("{semi}=ON replicas=1 rpl_semi_sync_source_wait_no_replica=OFF"),
-                true,
-            ),
-            (format!("{semi}=OFF replicas=0"), true),
-            (format!("{semi}=ON replicas=2"), true),
-            ("readers=1".to_owned(), false),
-            (
-                format!("{semi}=ON readers=2 replicas=1 rpl_semi_sync_source_clients=1"),
-                false,
-            ),
-            (
-                format!("{semi}=ON readers=2 replicas=1 rpl_semi_sync_source_clients=2"),
-                true,
-            ),
-            (
-                format!("{semi}=ON replicas=2 rpl_semi_sync_source_wait_for_replica_count=2"),
-                false,
-            ),
-        ] {
-            assert_eq!(
-                server(&settings).failover_risk().is_some(),
-                is_risk,
                 "{settings}"
             );
         }

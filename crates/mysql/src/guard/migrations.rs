@@ -28,8 +28,8 @@ const PROCEDURES_WITHOUT_INCARNATIONS: [&str; 6] = [
     include_str!("../sql/migrations/format_6/enter.sql"),
     include_str!("../sql/migrations/format_6/claim_state.sql"),
 ];
-/// The earlier versions that can be proven, the latest first.
-const PROVABLE: [Version; 2] = [Version::WithoutIncarnations, Version::WithoutFreshClaims];
+/// The earlier versions whose triggers call routines, the latest first.
+const WITH_ROUTINES: [Version; 2] = [Version::WithoutIncarnations, Version::WithoutFreshClaims];
 
 /// Whether a boundary's status has a proof of a guard without the snapshot check. It must not count, even while the
 /// server cannot be tested.
@@ -136,7 +136,7 @@ impl Template {
     }
 
     /// Whether an installed text of one of the [`Self::procedures`] is the current one, or an earlier one that this guard
-    /// can be proven with. All guards of a server share them, so an earlier guard accepts the current text too.
+    /// works with. All guards of a server share them, so an earlier guard accepts the current text too.
     pub(crate) fn accepts(&self, wanted: &Routine, body: &str) -> bool {
         let is_rendered_from = |text| self.procedure_body(&wanted.name, text) == body;
         let is_take = ["take_key", TAKE_CHECKED].contains(&wanted.name.as_str());
@@ -152,7 +152,7 @@ impl Template {
 }
 
 impl Installed {
-    /// Whether a table has all triggers of the version that cannot be proven.
+    /// Whether a table has all triggers of the version that can lose updates.
     pub(crate) fn lacks_snapshot_check(&self, template: &Template, table: &QualifiedName) -> bool {
         self.has_triggers(&template.in_version(Version::WithoutSnapshotCheck), table)
     }
@@ -164,7 +164,7 @@ impl Installed {
         };
         // The triggers of mode Observe can be the same in two versions.
         self.lacks_snapshot_check(template, table)
-            || PROVABLE.into_iter().any(has_earlier) && !self.is_in_force(template, table)
+            || WITH_ROUTINES.into_iter().any(has_earlier) && !self.is_in_force(template, table)
     }
 
     /// Whether the server has the workers' procedures, and none of them knows of incarnations. The
@@ -179,7 +179,7 @@ impl Installed {
         bodies.peek().is_some() && !bodies.any(|body| body.contains(incarnation::TABLE))
     }
 
-    /// The version to compare the guard with: an earlier one that can be proven, until a table has been upgraded.
+    /// The version to compare the guard with: an earlier one with routines, until a table has been upgraded.
     pub(crate) fn version(&self, template: &Template) -> Version {
         let is_upgraded = |table: &Table| self.has_triggers(template, &table.name);
         if !template.has_tables || self.tables.iter().any(is_upgraded) {
@@ -191,7 +191,7 @@ impl Installed {
             self.own_triggers(template)
                 .any(|trigger| trigger.used_names().contains(&function))
         };
-        PROVABLE
+        WITH_ROUTINES
             .into_iter()
             .find(is_in_use)
             .unwrap_or(Version::Current)

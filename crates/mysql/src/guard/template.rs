@@ -193,15 +193,15 @@ pub(crate) fn drop_routine(kind: &str, name: &str) -> String {
     )
 }
 
-/// The versions of the guard's text. `migrations` renders and recognises the earlier ones.
+/// The versions of the guard's text. `migrations` renders and recognises the earlier ones, which suffice for a
+/// takeover, and not for a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Version {
-    /// Stored format 3. It refuses former owners but not old snapshots, so it suffices for a takeover, and not for
-    /// a proof.
+    /// Stored format 3. It refuses former owners, but not old snapshots.
     WithoutSnapshotCheck,
-    /// Stored format 4. It can be proven, but each write with a claim starts its transaction's snapshot.
+    /// Stored format 4. Each write with a claim starts its transaction's snapshot.
     WithoutFreshClaims,
-    /// Stored formats 5 and 6. It can be proven, but admits a claim after a restore or a failover.
+    /// Stored formats 5 and 6. It admits a claim after a restore or a failover.
     WithoutIncarnations,
     Current,
 }

@@ -47,7 +47,6 @@ pub(super) async fn snapshot(
         (
             server.identity(),
             server.not_durable(),
-            server.failover_risk(),
             server.has_replicas(),
             bypasses,
         ),

@@ -4,7 +4,7 @@ use std::{cell::Cell, fs};
 
 use fencedlock_mysql::MySql;
 use fencedlock_store::{
-    Activation, Backend, Examination, ExamineError, ExamineRequest, restore::GuardHistory,
+    Activation, Backend, Examination, ExamineError, ExamineRequest, MovedBy, restore::GuardHistory,
 };
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::{eventually, stored::versions};
@@ -101,6 +101,31 @@ impl Stored {
         tokio::join!(examine, write).0
     }
 
+    /// Connects a replica, which postpones an upgrade. It lacks the stored tables, so it stops applying.
+    async fn connect_replica(&self) -> Server {
+        self.server.sql(
+            "create user admin identified by 'admin'; grant replication slave on *.* to admin",
+        );
+        let replica = Server::start(&[]);
+        replica.follow(&self.server);
+        let is_connected = async || self.server.sql("show processlist").contains("Binlog Dump");
+        eventually("the replica to connect", is_connected).await;
+        replica
+    }
+
+    /// Asserts that a worker library can hold a key.
+    async fn assert_holds(&self) {
+        let mut worker = self.server.session("stock").await;
+        let begin = "call fencedlock.begin_hold('default/stock', 'held', null, true, null)";
+        let answer = worker.text(begin).await;
+        let claim = answer.strip_prefix("taken enforced required ").unwrap();
+
+        worker.claim(claim).await;
+        assert_eq!(worker.code(WRITE).await, OK);
+        let end = "call fencedlock.end_hold('default/stock', @fencedlock_claim, true)";
+        assert_eq!(worker.text(end).await, "enforced required");
+    }
+
     /// Whether a new owner that follows the protocol on one connection sees a commit that follows its first write.
     async fn starts_no_snapshot(&self) -> bool {
         let mut owner = self.server.session("stock").await;
@@ -117,24 +142,27 @@ impl Stored {
     }
 }
 
+/// Asserts that a report voids the proof, names the step that upgrades the guard, and still has the guard's counts.
+fn assert_postponed(report: &Examination, step: &str) {
+    let (_, cause) = report.findings.unproven_cause().unwrap();
+    assert!(
+        cause.contains("can admit a former owner") && cause.contains(step),
+        "{report:#?}"
+    );
+    assert!(!is_proven(report) && report.voids_proof, "{report:#?}");
+    assert!(
+        report.unfinished().is_none() && report.keys.is_some() && report.refused.is_some(),
+        "{report:#?}"
+    );
+}
+
 #[tokio::test]
 async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accepts_it() {
-    for (format, stays_proven) in [(3, false), (4, true)] {
+    for format in [3, 4] {
         let mut stored = Stored::load(format).await;
-        stored.server.sql(
-            "create user admin identified by 'admin'; grant replication slave on *.* to admin",
-        );
-        let replica = Server::start(&[]);
-        replica.follow(&stored.server);
+        let _replica = stored.connect_replica().await;
         let routines = "select routine_name, created from information_schema.routines where routine_schema = 'fencedlock'";
         let before = stored.server.sql(routines);
-        eventually("the replica to connect", async || {
-            stored
-                .server
-                .sql("show processlist")
-                .contains("Binlog Dump")
-        })
-        .await;
         let report = stored.backend.report(&known()).await.unwrap();
         assert!(
             format!("{report:?}").contains("FilteredReplicas"),
@@ -142,46 +170,23 @@ async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accep
         );
         assert_eq!(
             (is_proven(&report), stored.server.sql(routines)),
-            (stays_proven, before),
+            (false, before),
             "{report:#?}"
         );
 
-        // The replica lacks the stored tables, so it stops applying. It stays connected.
         stored.backend = stored.backend.accepting(&["FilteredReplicas"]);
         assert!(is_proven(&stored.examine_under_writes(&known()).await));
         assert!(stored.starts_no_snapshot().await, "format {format}");
+        stored.assert_holds().await;
     }
 }
 
 #[tokio::test]
-async fn a_guard_without_incarnations_has_the_failover_limit_until_it_is_upgraded() {
+async fn a_guard_without_incarnations_is_unproven_until_it_is_upgraded() {
     let mut stored = Stored::load(6).await;
-    stored
-        .server
-        .sql("create user admin identified by 'admin'; grant replication slave on *.* to admin");
-    let replica = Server::start(&[]);
-    replica.follow(&stored.server);
-    let is_connected = async || {
-        stored
-            .server
-            .sql("show processlist")
-            .contains("Binlog Dump")
-    };
-    eventually("the replica to connect", is_connected).await;
-
+    let _replica = stored.connect_replica().await;
     let report = stored.examine_under_writes(&known()).await;
-    assert_eq!(
-        limits(&report),
-        ["FailoverMayForget", "TicketOrderNotChecked"],
-        "{report:#?}"
-    );
-    assert!(
-        report
-            .notes()
-            .concat()
-            .contains("a failover can admit a former owner"),
-        "{report:#?}"
-    );
+    assert_postponed(&report, "FilteredReplicas");
 
     // A hold and a ticket span the upgrade.
     let mut worker = stored.server.session("stock").await;
@@ -199,6 +204,7 @@ async fn a_guard_without_incarnations_has_the_failover_limit_until_it_is_upgrade
         ))
         .await;
     assert_eq!(stored.current.code(WRITE).await, OK);
+    stored.assert_holds().await;
 
     let claim = stored.current.text("select @fencedlock_claim").await;
     stored.server.restart(&[]);
@@ -207,18 +213,60 @@ async fn a_guard_without_incarnations_has_the_failover_limit_until_it_is_upgrade
 }
 
 #[tokio::test]
-async fn a_guard_of_format_4_stays_proven_until_an_administrator_upgrades_it() {
+async fn earlier_procedures_are_unproven_without_triggers_and_beside_the_calls_of_a_hold() {
+    let mut stored = Stored::load(6).await;
+    let mut declared = stored.declared.clone();
+    declared["metadata"]["name"] = json!("picks");
+    declared["spec"]["lockRef"]["name"] = json!("picks");
+    declared["spec"]["mysql"] = json!({
+        "connection": {"secretKeyRef": {"name": "mysql", "key": "url"}},
+        "transactions": {}, "writerUsers": ["web"], "keyRetention": "8760h"});
+    let backend = stored
+        .server
+        .backend(&declared)
+        .with_database_epochs(Some(true));
+    prove(&backend).await;
+
+    // The dump has neither begin_hold nor end_hold, so those stay.
+    let dump = fs::read(versions()[5].dir.join("demo/mariadb.sql")).unwrap();
+    stored.server.load(&dump);
+    stored
+        .server
+        .sql("update fencedlock.key_fences set taken_at = utc_timestamp()");
+    let _replica = stored.connect_replica().await;
+    stored.backend = backend;
+
+    let with_floor = ExamineRequest {
+        moved_by: MovedBy::Owners {
+            floor: 50,
+            newest: None,
+        },
+        ..known()
+    };
+    let report = stored.backend.report(&with_floor).await.unwrap();
+    assert_postponed(&report, "FilteredReplicas");
+    assert_eq!(report.keys.unwrap().applied_floor, 50);
+
+    prove(&stored.backend.accepting(&["FilteredReplicas"])).await;
+}
+
+#[tokio::test]
+async fn a_guard_of_format_5_gets_the_calls_of_a_hold() {
+    let mut stored = Stored::load(5).await;
+    let report = stored.examine_under_writes(&known()).await;
+    assert!(is_proven(&report), "{report:#?}");
+    stored.assert_holds().await;
+}
+
+#[tokio::test]
+async fn a_guard_of_format_4_keeps_its_upkeep_until_an_administrator_upgrades_it() {
     let mut stored = Stored::load(4).await;
     stored
         .server
         .sql("set global log_bin_trust_function_creators = 0");
     for _ in 0..2 {
         let report = stored.examine_under_writes(&known()).await;
-        assert!(is_proven(&report) && !report.voids_proof, "{report:#?}");
-        assert!(
-            report.notes()[0].contains("have an administrator apply"),
-            "{report:#?}"
-        );
+        assert_postponed(&report, "have an administrator apply");
     }
     assert!(!stored.starts_no_snapshot().await);
 
@@ -244,22 +292,18 @@ async fn an_upgrade_keeps_the_privileges_of_a_user_with_grants_on_single_procedu
         "create user narrow identified by 'narrow'; grant execute on procedure fencedlock.take_key to narrow",
     );
     let report = stored.examine_under_writes(&known()).await;
-    assert!(is_proven(&report), "{report:#?}");
+    if is_mariadb() {
+        assert!(is_proven(&report), "{report:#?}");
+    } else {
+        assert_postponed(&report, "EXECUTE on fencedlock.*");
+    }
     assert!(
         stored
             .server
             .sql("show grants for narrow")
             .contains("take_key")
     );
-    let is_postponed = report
-        .notes()
-        .iter()
-        .any(|note| note.contains("EXECUTE on fencedlock.*"));
-    assert_eq!(
-        [is_postponed, !stored.starts_no_snapshot().await],
-        [!is_mariadb(); 2],
-        "{report:#?}"
-    );
+    assert_eq!(stored.starts_no_snapshot().await, is_mariadb());
 
     stored.server.sql("grant execute on fencedlock.* to narrow");
     assert!(is_proven(&stored.examine_under_writes(&known()).await));
