@@ -13,7 +13,7 @@ from test_scenarios import Connect, hold
 
 MAX_STATEMENTS = 16
 # The integrations that need more, each with its own limit. That limit also applies to the oldest version of its driver.
-MORE_STATEMENTS: dict[str, int] = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 46, "sqlalchemy-pymysql": 46, "sql-mysql": 18}
+MORE_STATEMENTS: dict[str, int] = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 37, "sqlalchemy-pymysql": 37, "sql-mysql": 18}
 
 
 @pytest.fixture(params=["checked"])

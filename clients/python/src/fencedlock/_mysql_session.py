@@ -255,21 +255,30 @@ class Session:
 
     def _review_foreign_claim(self, claim: str, needs_guard: bool) -> None:
         lock = claim.partition("=")[0]
+        is_idle = self._ask_for_guard(lock)
+        if lock in self._guarded_locks and _sql.checked(claim):
+            return
+
         checks_transactions = self._checks_transactions(lock)
+        if is_idle:
+            # Without autocommit, the question has begun a transaction.
+            self._rollback()
         if checks_transactions and not _sql.checked(claim):
             self._abort(error := LostOwnership(f"transaction refused: it is not from the owner of lock {lock}, because its claim is incomplete"))
             raise error
-        if needs_guard and not checks_transactions and not self._finds_guard(lock, claim):
+        if needs_guard and not (checks_transactions or lock in self._guarded_locks or (not _sql.checked(claim) and self.call(_sql.MYSQL_HAS_TRIGGERS, [lock]))):
             raise _unfenced.no_guard(lock, is_mysql=True)
 
-    def _finds_guard(self, lock: str, claim: str) -> bool:
-        """For a guard that only observes, or has only triggers. It answers only outside a transaction, so an earlier answer counts inside one."""
-        if not (self._transaction.has_run or self._transaction.has_begun):
-            self._guarded_locks.discard(lock)
-            with suppress(self._connection.DatabaseError):
-                if self.call(_sql.MYSQL_CLAIM_STATE, [lock, f"{lock}=mode"]) not in ("unknown", "removed"):
-                    self._guarded_locks.add(lock)
-        return lock in self._guarded_locks or (not _sql.checked(claim) and bool(self.call(_sql.MYSQL_HAS_TRIGGERS, [lock])))
+    def _ask_for_guard(self, lock: str) -> bool:
+        """Returns False if the guard cannot answer, as inside a transaction. An earlier answer then counts."""
+        if self._transaction.has_run or self._transaction.has_begun or self._transaction.isolation:
+            return False
+        try:
+            mode = self.call(_sql.MYSQL_CLAIM_STATE, [lock, f"{lock}=mode"])
+        except (self._connection.DatabaseError, FencingError):
+            return False
+        self._guarded_locks = self._guarded_locks - {lock} if mode in ("unknown", "removed") else self._guarded_locks | {lock}
+        return True
 
     def _is_write(self, text: str) -> bool:
         is_query = _mysql_sql.kind(text, self._has_backslash_escapes) in (Kind.QUERY, Kind.INDIRECT)
