@@ -3,6 +3,7 @@
 import { FencingError } from "./errors";
 import * as pools from "./pools";
 import { type DataLoader, instrumentPrisma } from "./prisma";
+import { type PrismaAdapter, prismaPool } from "./prisma-adapter";
 
 export interface Framework {
   /** The driver of its connections, or its own name for a database that the package cannot fence. */
@@ -43,7 +44,7 @@ interface DataSource {
 interface PrismaClient {
   _activeProvider?: unknown;
   _engine: { name?: string };
-  _engineConfig: { adapter?: pools.PrismaAdapter };
+  _engineConfig: { adapter?: PrismaAdapter };
   _requestHandler: { dataloader: DataLoader };
 }
 
@@ -88,7 +89,7 @@ function prisma(client: PrismaClient): Framework {
   }
 
   instrumentPrisma(client._requestHandler.dataloader);
-  const pool = pools.prismaPool(adapter);
+  const pool = prismaPool(adapter);
   return { driver: "pg", isInstrumented: true, closer: [client._engine, "stop"], pool: () => pool };
 }
 

@@ -3,7 +3,6 @@
 import type { EventEmitter } from "node:events";
 import { promisify } from "node:util";
 import type { Client, MySqlConnection } from "./driver";
-import { install } from "./instrument";
 
 export interface Loan<C> {
   readonly client: C;
@@ -156,38 +155,4 @@ export function postgresJsPool(sql: PostgresJs): Pool<PostgresJs> {
       return { client, release: () => client.end() };
     },
   };
-}
-
-/** The PrismaPg that was given to a PrismaClient. */
-export interface PrismaAdapter {
-  adapterName: string;
-  externalPool?: PgPool | null;
-  connect(): Promise<{ underlyingDriver(): PgPool }>;
-}
-
-/** The client does not expose the pool that it creates, so this watches the adapter. If it has connected before, all calls use spare connections. */
-export function prismaPool(adapter: PrismaAdapter): Pool<Client> {
-  if (adapter.externalPool) return pgPool(instrumented(adapter.externalPool));
-
-  let current: PgPool | undefined;
-  const connect = adapter.connect.bind(adapter);
-  adapter.connect = async () => {
-    const connected = await connect();
-    current = instrumented(connected.underlyingDriver());
-    return connected;
-  };
-
-  // This pool never connects. It has the adapter's settings, and its copy of pg.
-  const model = connect().then((connected) => instrumented(connected.underlyingDriver()));
-  model.catch(ignore);
-  return {
-    borrowIfFree: () => (current && !current.ending ? pgPool(current).borrowIfFree() : undefined),
-    open: async () => pgPool(await model).open(),
-  };
-}
-
-/** The application may have no pg of its own, or another copy than the adapter. */
-function instrumented(pool: PgPool): PgPool {
-  install({ Client: pool.Client, Pool: pool.constructor });
-  return pool;
 }

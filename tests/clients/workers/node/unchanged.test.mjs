@@ -156,6 +156,20 @@ test("a statement's own error reaches the caller, and the next statement works",
   assert.deepEqual(await rows(), [["next", claim]]);
 });
 
+test("refused and terminated transactions return their connections to the pool", async () => {
+  const terminated = (transaction) => stack.run(transaction, "select pg_terminate_backend(pg_backend_pid())");
+  const refusedAtCommit = (transaction) => stack.run(transaction, "select 1").then(takeOver);
+  // With postgres.js or triggers, the take would wait for the read.
+  const endings = [terminated, ...(STACK !== "postgres.js" && GUARD === "checked" ? [refusedAtCommit] : [])];
+
+  for (const work of endings) {
+    for (let count = 0; count < 6; count++) await assert.rejects(hold(() => stack.transaction(work)), { message: /terminat|closed|does not own its key/i });
+  }
+
+  await insert("web");
+  assert.deepEqual(await rows(), [["web", ""]]);
+});
+
 test("the test helper fails a write", async () => {
   await loseOwnership(REPORT, () => assert.rejects(hold(() => insert("stale")), { name: "LostOwnership", message: /a test made this hold/ }));
   assert.deepEqual(await rows(), []);
