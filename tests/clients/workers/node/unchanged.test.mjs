@@ -163,7 +163,7 @@ test("refused and terminated transactions return their connections to the pool",
   const endings = [terminated, ...(STACK !== "postgres.js" && GUARD === "checked" ? [refusedAtCommit] : [])];
 
   for (const work of endings) {
-    for (let count = 0; count < 6; count++) await assert.rejects(hold(() => stack.transaction(work)), { message: /terminat|closed|does not own its key/i });
+    for (let count = 0; count < 6; count++) await assert.rejects(hold(() => stack.transaction(work)), { message: /terminating|terminated|closed|does not own its key/i });
   }
 
   await insert("web");
