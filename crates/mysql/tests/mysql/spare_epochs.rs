@@ -405,32 +405,11 @@ async fn epochs_repeat_if_the_counter_omits_the_spare_ones() {
 }
 
 #[tokio::test]
-async fn an_upgrade_replaces_the_takes_of_format_5_and_a_missing_table_alters_only_later_ones() {
-    const TAKES: &str = "select routine_name, created, routine_definition from information_schema.routines where \
-                         routine_name like 'take%' order by 1";
+async fn a_missing_table_of_spare_epochs_voids_the_proof_until_it_is_repaired() {
     let server = Server::new();
-    let released = include_str!("../../src/sql/migrations/format_5/take.sql");
     let backend = installed(&server, &[]).await;
 
     server.sql("drop table fencedlock.spare_epochs");
     assert!(examine(&backend).await.voids_proof);
     restore(&backend).await;
-
-    for (name, is_take_key) in [("take_key", "true"), ("take_checked", "false")] {
-        let body = released
-            .replace("@is_take_key@", is_take_key)
-            .replace("@login@", "cast(left(user(), char_length(user()) - locate('@', reverse(user()))) as binary)")
-            .replace(
-                "@refuse_ticket@",
-                "signal sqlstate 'FL004' set mysql_errno = 30004, message_text = 'fencedlock: this ticket is outdated: \
-                 read a new one, and acquire the lock again';",
-            );
-        server.sql(&format!(
-            "use fencedlock; drop table if exists spare_epochs; drop procedure {name};\ndelimiter $$\ncreate definer = \
-             fencedlock_guard procedure {name}(of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4) {body}$$"
-        ));
-    }
-    let report = examine(&backend).await;
-    assert!(is_proven(&report) && !report.voids_proof, "{report:#?}");
-    assert!(server.sql(TAKES).contains("spare_epochs"));
 }

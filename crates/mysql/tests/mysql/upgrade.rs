@@ -251,10 +251,16 @@ async fn earlier_procedures_are_unproven_without_triggers_and_beside_the_calls_o
 }
 
 #[tokio::test]
-async fn a_guard_of_format_5_gets_the_calls_of_a_hold() {
+async fn a_guard_of_format_5_gets_spare_epochs_and_the_calls_of_a_hold() {
+    const TAKES: &str = "select count(*) from information_schema.routines where routine_name like 'take%' and \
+                         locate('spare_epochs', routine_definition) > 0";
     let mut stored = Stored::load(5).await;
+    assert_eq!(stored.server.sql(TAKES), "0");
+
+    // Its takes need neither of the tables that it lacks.
     let report = stored.examine_under_writes(&known()).await;
-    assert!(is_proven(&report), "{report:#?}");
+    assert!(is_proven(&report) && !report.voids_proof, "{report:#?}");
+    assert_eq!(stored.server.sql(TAKES), "2");
     stored.assert_holds().await;
 }
 
