@@ -16,7 +16,8 @@ module Fencedlock
     # `waits` is nil unless the application has said whether the lock waits for its turn.
     def initialize(name, lock, waits)
       @name = name
-      @lock = mutex?(lock) ? lock.method(:synchronize) : lock
+      @lock = lock
+      @lock = lock.method(:synchronize) if only_mutex?
       @waits = waits
       raise Error, SHARED if @lock.is_a?(Method) && SHARED_METHODS.include?(@lock.name)
       return if object? || @lock.respond_to?(:call)
@@ -25,7 +26,7 @@ module Fencedlock
     end
 
     # Runs the block under the lock, and passes it the lock's token if there is one. Raises NotAcquired if the lock is busy.
-    # An error of the lock is raised too, unless it would hide one of the block.
+    # An error of the lock is raised too, unless it would hide one of the gem, or comes from `release` or an unlock function after one of the block.
     def synchronize
       is_acquired = failure = nil
       call_lock do |token|
@@ -63,8 +64,9 @@ module Fencedlock
 
     private
 
-    def mutex?(lock)
-      [Mutex, Monitor, MonitorMixin].any? { |kind| lock.is_a?(kind) }
+    # A distributed lock may include MonitorMixin to protect its own state.
+    def only_mutex?
+      !object? && !@lock.respond_to?(:call) && [Mutex, Monitor, MonitorMixin].any? { |kind| @lock.is_a?(kind) }
     end
 
     def object?
@@ -99,16 +101,17 @@ module Fencedlock
     end
 
     def release_after(unlock)
+      @calls_release = true
       yield
     ensure
       unlock.call
     end
 
-    # A lambda may handle the application's own errors, as `transaction` does with ActiveRecord::Rollback. A later error then hides nothing.
+    # A lambda may translate the application's own errors. Its `rescue` and its `ensure` give the new error the same cause, so both pass.
     def hides?(error, failure)
       return false if failure.nil? || error.equal?(failure)
 
-      failure.is_a?(Error) || Enumerator.produce(error, &:cause).take_while(&:itself).any? { |cause| cause.equal?(failure) }
+      failure.is_a?(Error) || @calls_release
     end
   end
 end

@@ -12,8 +12,8 @@ module Fencedlock
     end
 
     # Yields a session without a transaction, and the TimeLimit of its call. It yields again, with another session, if the connection had been closed.
-    def with_session(name)
-      limit = TimeLimit.new(name, applies: any_connection_busy?)
+    def with_session(name, always_limited: false)
+      limit = TimeLimit.new(name, applies: always_limited || any_connection_busy?)
       as_writer { with_adapter(limit) { |adapter| yield session_of(adapter), limit } }
     end
 

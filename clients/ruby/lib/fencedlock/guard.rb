@@ -51,6 +51,7 @@ module Fencedlock
     end
 
     # Returns the mode and the state. The work may be committed, so an error must not fail the hold.
+    # It always has a time limit, because transactions that wait for the lock may have all of a pooler's connections.
     def end_hold(claims, has_succeeded)
       call(:end_hold, claims.join("\n"), has_succeeded).split
     rescue ActiveRecord::ActiveRecordError, Error, ThreadError => e
@@ -92,13 +93,13 @@ module Fencedlock
     end
 
     def call(function, *arguments)
-      with_session { |session, limit| limit.run { session.call(function, @name, arguments) } }
+      with_session(always_limited: function == :end_hold) { |session, limit| limit.run { session.call(function, @name, arguments) } }
     end
 
     private
 
-    def with_session(&call)
-      GuardErrors.translate { @database.with_session(@name, &call) }
+    def with_session(always_limited: false, &call)
+      GuardErrors.translate { @database.with_session(@name, always_limited:, &call) }
     rescue ActiveRecord::StatementInvalid => e
       GuardErrors.kind(e) == :no_guard ? raise(Missing, format(MISSING, @name)) : raise
     end

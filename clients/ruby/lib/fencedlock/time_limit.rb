@@ -3,7 +3,7 @@
 require 'timeout'
 
 module Fencedlock
-  # The time that one call of the guard has while its caller has a transaction open. Behind a full pooler, the call would wait for that transaction.
+  # The time that one call of the guard has if it ends a hold, or its caller has a transaction open. A full pooler may be waiting for that caller.
   class TimeLimit
     SECONDS = 2
     MESSAGE = "the hold of %s got no database connection within #{SECONDS} s. Behind a pooler, give its calls a separate address with " \

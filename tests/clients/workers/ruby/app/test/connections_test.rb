@@ -58,6 +58,16 @@ class ConnectionsTest < ActiveSupport::TestCase
     assert_match(/\A#{REPORT}=/o, hold(database: ArchivedItem, &:claim))
   end
 
+  test 'an end that gets no answer outside a transaction releases the lock' do
+    mutex = Mutex.new
+    stall = ->(*, payload) { Queue.new.pop if payload[:sql].include?('end_hold') }
+    ActiveSupport::Notifications.subscribed(stall, 'sql.active_record') { Timeout.timeout(30) { hold(mutex) { create('held') } } }
+    assert_includes log, "was not recorded: the hold of #{REPORT} got no database connection"
+
+    hold(mutex) { create('next') }
+    assert_equal %w[held next], notes
+  end
+
   if IS_POSTGRES
     # Times the block out while it waits for a lock, in each of Timeout's two ways.
     def interrupt_each_way

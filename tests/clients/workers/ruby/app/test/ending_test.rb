@@ -79,16 +79,36 @@ class EndingTest < ActiveSupport::TestCase
     end
   end
 
-  test "each form of lock raises its error, which hides neither the work's nor the loss" do
+  test 'each form of lock raises its error, which does not hide the loss' do
     EXPIRED_LOCKS.each do |lock|
       assert_raises(IOError) { hold(lock, require_check: true) { nil } }
       assert_raises(IOError) { Item.transaction(isolation: :read_committed) { hold(lock) { create('undone') } } }
-      assert_raises(KeyError) { hold(lock) { take_over && raise(KeyError) } }
 
       error = assert_raises(LOST) { hold(lock) { take_over } }
       assert_equal [true, 'expired'], [error.message.include?('What it has committed stands'), error.cause.message]
     end
     assert_empty rows
+  end
+
+  test "only a lambda that takes the block can replace the work's error" do
+    *released_by_gem, ensuring = EXPIRED_LOCKS
+    translating = lambda do |&work|
+      work.call
+    rescue KeyError, LOST
+      raise IOError
+    end
+
+    released_by_gem.each { |lock| assert_raises(KeyError) { hold(lock) { take_over && raise(KeyError) } } }
+    [translating, ensuring].each { |lock| assert_kind_of KeyError, assert_raises(IOError) { hold(lock) { raise KeyError } }.cause }
+    assert_raises(LOST) { hold(translating) { take_over } }
+  end
+
+  test 'a lock that includes MonitorMixin is a monitor only if it has no other form' do
+    busy = [Struct.new(:acquire, :release).new(false), Class.new { def call = false }.new]
+    busy.each { |lock| assert_raises(Fencedlock::NotAcquired) { hold(lock.extend(MonitorMixin)) { flunk } } }
+
+    monitor = Object.new.extend(MonitorMixin)
+    assert hold(monitor) { monitor.mon_owned? }
   end
 
   test "a lambda may handle the work's error, and then raise its own" do
