@@ -1,7 +1,9 @@
 import dev.fencedlock.CallbackLock;
 import dev.fencedlock.CloseableLock;
 import dev.fencedlock.Fence;
+import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.FencedLockProvider;
+import dev.fencedlock.Fences;
 import dev.fencedlock.JdkLocks;
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.RedissonLocks;
@@ -19,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
@@ -27,6 +30,7 @@ import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockingTaskExecutor;
 import org.redisson.api.RReadWriteLock;
+import org.springframework.jdbc.datasource.DelegatingDataSource;
 
 /** How each of Java's forms of a hold ends, and which locks wait or are shared. */
 public final class EndingCases extends Cases {
@@ -118,6 +122,43 @@ public final class EndingCases extends Cases {
 
         fences.hold(LOCK, key, Waiting.of(this::acquire)).close();
         assertEquals(Arrays.asList("acquired"), events);
+    }
+
+    public void anEndOutsideATransactionReleasesTheLockAlthoughThePoolIsFull() throws Exception {
+        pool.setConnectionTimeout(0);
+        Fences ofOtherPool = new Fences(new FencedDataSource(new DelegatingDataSource(pool) {
+            @Override
+            public boolean isWrapperFor(Class<?> type) {
+                return false;
+            }
+        }));
+
+        start(() -> {
+            Fence fence = ofOtherPool.hold(LOCK, key, () -> () -> events.add("released"));
+            for (int count = 0; count < pool.getMaximumPoolSize(); count++) {
+                closeLater(pool.getConnection());
+            }
+            fence.close();
+            return null;
+        }).get(30, TimeUnit.SECONDS);
+        assertEquals(Arrays.asList("released"), events);
+    }
+
+    public void aCallbackLockThatHasExpiredBeforeItsTakeIsAcquiredAgain() throws Exception {
+        CallbackLock<Exception> lock = work -> {
+            boolean hasExpired = events.isEmpty();
+            events.add("locked");
+            if (hasExpired) {
+                takeOver(key);
+            }
+            work.run();
+            if (hasExpired) {
+                throw new IllegalMonitorStateException("expired");
+            }
+        };
+
+        fences.hold(LOCK, key, lock, () -> events.add("task"));
+        assertEquals(Arrays.asList("locked", "locked", "task"), events);
     }
 
     public void aFutureInheritsTheHoldAndItsPoolsThreadDoesNot() throws Exception {

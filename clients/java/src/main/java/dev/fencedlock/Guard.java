@@ -70,7 +70,8 @@ final class Guard {
         String name = holds.get(0).lock;
         String claims = holds.stream().map(hold -> hold.claim).collect(Collectors.joining("\n"));
         try {
-            return ask(name, Postgres.endHold(name), MySql.END_HOLD, claims, hasSucceeded ? "1" : "0");
+            // Transactions that wait for the lock may have all connections, so this call always has a limit.
+            return ask(name, new TimeLimit(name), Postgres.endHold(name), MySql.END_HOLD, claims, hasSucceeded ? "1" : "0");
         } catch (SQLException | RuntimeException unanswered) {
             Log.warnOnce("the end of a hold of " + name + " did not reach the guard, so its leftover work stays checked");
             return new Answer(ENFORCED + " unknown", holds.get(0).server);
@@ -144,7 +145,10 @@ final class Guard {
     }
 
     private Answer ask(String name, String postgres, String mySql, String... arguments) throws SQLException {
-        TimeLimit limit = connections.newLimit(name);
+        return ask(name, connections.newLimit(name), postgres, mySql, arguments);
+    }
+
+    private Answer ask(String name, TimeLimit limit, String postgres, String mySql, String... arguments) throws SQLException {
         return run(name, limit, connection -> limit.forAnswer(connection, () -> call(connection, name, postgres, mySql, arguments)));
     }
 

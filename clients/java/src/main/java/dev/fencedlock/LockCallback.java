@@ -32,6 +32,15 @@ final class LockCallback<T> {
             lock.run(() -> (Thread.currentThread() == caller ? here : elsewhere).run());
             isReleased = true;
         } catch (Exception error) {
+            if (wasOvertaken) {
+                // No work has run, and the take is often refused because the lock has expired.
+                if (error instanceof InterruptedException) {
+                    Thread.currentThread().interrupt();
+                }
+                Log.warn("the lock was not released: " + error);
+                return false;
+            }
+
             isReleased = error == failure;
             // The lock may translate an unchecked exception, as it does without a hold. It must not hide a refusal, and expects no checked exception.
             if (failure == null || failure == error || failure instanceof RuntimeException && !LostOwnershipException.isCauseOf(failure)) {

@@ -42,7 +42,11 @@ final class TakeConnections {
 
     /** Outside a transaction a call waits like the hold's own statements, because no other thread can be waiting for this one's connection. */
     TimeLimit newLimit(String lock) {
-        return application.managed.key() != null || BorrowedConnections.ofThisThread().any() ? new TimeLimit(lock) : TimeLimit.NONE;
+        return mayBeInTransaction() ? new TimeLimit(lock) : TimeLimit.NONE;
+    }
+
+    private boolean mayBeInTransaction() {
+        return application.managed.key() != null || BorrowedConnections.ofThisThread().any();
     }
 
     /** {@code isRepeatable} is true if the use may be repeated on another connection after a broken one. That saves the check of an idle connection. */
@@ -112,7 +116,7 @@ final class TakeConnections {
     /** The settings of other pools cannot be read completely, and a copy could lack those for TLS. */
     private <T> T runInOtherPool(TimeLimit limit, Use<T> use) throws SQLException {
         boolean isManaged = application.managed.key() != null;
-        if (limit.isSet()) {
+        if (mayBeInTransaction()) {
             Log.warnOnce("a hold inside a transaction takes a second connection from the application's DataSource. "
                 + "If that is a full pool, the hold fails: " + REMEDY);
         }

@@ -13,8 +13,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /**
- * The time that one call of the guard has while its caller may be inside a transaction. Behind a pooler, all of the server's connections may belong
- * to transactions that wait for such a call.
+ * The time that one call of the guard has if it ends a hold, or its caller may be inside a transaction. Behind a pooler, all of the server's
+ * connections may belong to transactions that wait for such a call.
  */
 final class TimeLimit {
     static final TimeLimit NONE = new TimeLimit(null);
