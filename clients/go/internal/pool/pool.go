@@ -19,20 +19,42 @@ const (
 	borrowTimeout = 100 * time.Millisecond
 )
 
-// Borrow returns a connection of the application's pool if that has one to give, and otherwise a spare one. giveBack gets one that came too late.
+// Borrow returns a connection of the application's pool if that has one to give, and otherwise a spare one. After borrowTimeout it waits for
+// both, because the spare ones may all be in blocked takes. giveBack gets one that came too late.
 func Borrow[Conn any](ctx context.Context, isExhausted bool, pooled, spare func(context.Context) (Conn, error), giveBack func(Conn)) (Conn, error) {
-	if !isExhausted {
-		if got := briefly(ctx, pooled, giveBack); got != nil {
+	ctx, abandon := context.WithCancel(ctx)
+	defer abandon()
+
+	var fromPool, fromSpare <-chan result[Conn]
+	if isExhausted {
+		fromSpare = request(ctx, spare, giveBack)
+	} else {
+		fromPool = request(ctx, pooled, giveBack)
+	}
+
+	for slow := time.After(borrowTimeout); ; {
+		select {
+		case got := <-fromPool:
 			return got.conn, got.err
+		case got := <-fromSpare:
+			if got.err == nil {
+				return got.conn, nil
+			}
+			slog.WarnContext(ctx, "fencedlock: a take waits for the exhausted pool, because it got no other connection. "+
+				"If holds begin inside transactions, raise the server's connection limit", "error", got.err)
+		case <-slow:
+		case <-ctx.Done():
+			var none Conn
+			return none, ctx.Err()
+		}
+
+		if fromPool == nil {
+			fromPool = request(ctx, pooled, giveBack)
+		}
+		if fromSpare == nil {
+			fromSpare = request(ctx, spare, giveBack)
 		}
 	}
-	conn, err := spare(ctx)
-	if err == nil || ctx.Err() != nil {
-		return conn, err
-	}
-	slog.WarnContext(ctx, "fencedlock: a take waits for the exhausted pool, because it got no other connection. "+
-		"If holds begin inside transactions, raise the server's connection limit", "error", err)
-	return pooled(ctx)
 }
 
 type result[Conn any] struct {
@@ -40,26 +62,23 @@ type result[Conn any] struct {
 	err  error
 }
 
-// briefly returns nil after borrowTimeout. It lets get finish, because cancelling it would destroy a connection that is merely slow.
-func briefly[Conn any](ctx context.Context, get func(context.Context) (Conn, error), giveBack func(Conn)) *result[Conn] {
-	results, abandoned := make(chan *result[Conn]), make(chan struct{})
-	defer close(abandoned)
+// request lets get finish after waiting has ended, because cancelling it would destroy a connection that is merely slow.
+func request[Conn any](waiting context.Context, get func(context.Context) (Conn, error), giveBack func(Conn)) <-chan result[Conn] {
+	results := make(chan result[Conn])
 	go func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), slowTimeout)
+		ctx, cancel := context.WithCancel(context.WithoutCancel(waiting))
 		defer cancel()
+		stop := context.AfterFunc(waiting, func() { time.AfterFunc(slowTimeout, cancel) })
 		conn, err := get(ctx)
+		stop()
+
 		select {
-		case results <- &result[Conn]{conn, err}:
-		case <-abandoned:
+		case results <- result[Conn]{conn, err}:
+		case <-waiting.Done():
 			if err == nil {
 				giveBack(conn)
 			}
 		}
 	}()
-	select {
-	case got := <-results:
-		return got
-	case <-time.After(borrowTimeout):
-		return nil
-	}
+	return results
 }

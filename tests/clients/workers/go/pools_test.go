@@ -77,6 +77,21 @@ func TestPqTakeWaitsForThePoolIfTheServerRefusesAnotherConnection(t *testing.T) 
 	f.equal(f.rows(), 1)
 }
 
+func TestPqTakeUsesAConnectionThatThePoolFreesWhileItWaitsForASpareOne(t *testing.T) {
+	f := setUp(t, "1")
+	var only *sql.Conn
+	f.openWatched(func(_ context.Context, number int64) error {
+		if number > 1 {
+			go only.Close()
+			<-f.ctx.Done()
+		}
+		return f.ctx.Err()
+	})
+	only = f.conn()
+	f.ok(f.hold(f.write))
+	f.equal(f.rows(), 1)
+}
+
 func TestPgxTakeLetsASlowConnectionOfThePoolBeginAndClosesItsSpareOne(t *testing.T) {
 	f := setUp(t, "1")
 	config, err := pgxpool.ParseConfig(url() + "&pool_max_conns=1&application_name=" + f.key)
