@@ -12,9 +12,14 @@ export type Routine = "ticket" | "begin_hold" | "end_hold" | "extend_key" | "flo
 
 export type Value = string | boolean | null;
 
+/** The position of `may_block` among the values of begin_hold. */
+export const MAY_BLOCK = 3;
+
 export interface DatabaseAccess {
   /** True if the application's queries do not carry the claims by themselves. */
   readonly needsCheck: boolean;
+  /** Throws if its queries would go out without the claims. It uses no connection. */
+  assertFenceable?(): void;
   /** False only if the library sees the driver's transactions, and none is open in this process. */
   mayBeInTransaction(): boolean;
   /** Sends one message, which is a transaction of its own, and returns the result as text. The values are those of PostgreSQL's function. */

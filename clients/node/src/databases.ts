@@ -2,9 +2,10 @@
 
 import type { DatabaseAccess } from "./access";
 import { claimsOf } from "./claims";
+import type { Client } from "./driver";
 import { FencingError } from "./errors";
 import { type Framework, frameworkOf } from "./frameworks";
-import { detachMethod, install } from "./instrument";
+import { assertFenced, countWaiters, detachMethod, install } from "./instrument";
 import { type ConnectionKind, Lender } from "./lender";
 import { MYSQL_CONNECTION, mysqlAccess } from "./mysql";
 import type { Pool, PostgresJs } from "./pools";
@@ -50,7 +51,8 @@ function create(database: Database, framework: Framework): DatabaseAccess {
   if (driver === "pg") {
     if (!framework.isInstrumented) install();
     for (const [owner, name] of framework.poolMethods ?? []) detachMethod(owner, name);
-    return nodePostgresAccess(lenderFor(framework, PG_CLIENT));
+    if (framework.acquirer) countWaiters(...framework.acquirer);
+    return { ...nodePostgresAccess(lenderFor(framework, PG_CLIENT)), assertFenceable: clientCheckFor(framework) };
   }
   if (driver === "postgres.js") return postgresJsAccess(lenderFor(framework, POSTGRES_JS_CLIENT), !instrumentPostgresJs(database as PostgresJs));
   if (driver === "mysql2") return mysqlAccess(lenderFor(framework, MYSQL_CONNECTION));
@@ -62,6 +64,16 @@ function create(database: Database, framework: Framework): DatabaseAccess {
     if (loss) throw loss;
   });
   return unsupported(false, `${driver} cannot be fenced: use PostgreSQL, MySQL or MariaDB. For tests and development, set FENCEDLOCK_FENCING=off`);
+}
+
+/** All clients of a pool are of one class, so the check is not repeated once it has passed. */
+function clientCheckFor({ pool }: Framework): () => void {
+  let hasPassed = false;
+  return () => {
+    const client = hasPassed ? undefined : pool().unconnectedClient?.();
+    if (client) assertFenced(client as Client);
+    hasPassed = true;
+  };
 }
 
 /** Its spare connections are closed with the application's pool. */
@@ -80,6 +92,9 @@ function unsupported(canHaveGuard: boolean, message: string): DatabaseAccess {
   const fail = () => Promise.reject(new FencingError(message));
   return {
     needsCheck: false,
+    assertFenceable() {
+      throw new FencingError(message);
+    },
     mayBeInTransaction: () => false,
     call: fail,
     install: canHaveGuard ? fail : () => Promise.resolve(),

@@ -99,6 +99,8 @@ export function fences(database: Database, options: Options = {}): DatabaseFence
     assertLock(name, lock);
     const assertFenceable = () => isOff() || assertWithoutUnfencedPrisma(name, database ?? {});
     assertFenceable();
+    // The library's own calls check only the pool that they use.
+    if (options.takePool && !isOff()) access.assertFenceable?.();
 
     return hold({
       name,

@@ -16,6 +16,8 @@ export interface Framework {
   readonly pool: () => pools.Pool<unknown>;
   /** The methods, by object, through which its pool opens, prepares and validates connections for whichever request comes next. */
   readonly poolMethods?: readonly [owner: object | undefined, name: string][];
+  /** The method in which a query waits for a connection, if its pool is not a pg.Pool. */
+  readonly acquirer?: readonly [owner: object, name: string];
   /** Calls `check` before each statement, which is not sent if that throws. */
   beforeStatement?(check: (sql: string) => void): void;
 }
@@ -26,7 +28,7 @@ interface Knex {
 }
 
 interface Sequelize {
-  connectionManager: { pool: pools.SequelizePool<unknown> | { write: pools.SequelizePool<unknown> } };
+  connectionManager: { lib: pools.PgModule<unknown>; pool: pools.SequelizePool<unknown> | { write: pools.SequelizePool<unknown> } };
   getDialect(): string;
   query(sql: string | { query: string }, options: unknown): Promise<unknown>;
 }
@@ -100,6 +102,7 @@ function knex(database: Knex): Framework {
     closer: [client, "destroy"],
     pool: () => driverPoolOf(client.config.connectionPool) ?? pools.knexPool(client),
     poolMethods: [[client.pool, "_tryAcquireOrCreate"]],
+    acquirer: [client, "acquireConnection"],
     beforeStatement: (check) => database.on("query", ({ sql }) => check(sql)),
   };
 }
@@ -110,13 +113,14 @@ function sequelize(database: Sequelize): Framework {
     driver: { postgres: "pg", mysql: "mysql2" }[dialect] ?? dialect,
     closer: [database, "close"],
     pool() {
-      const { pool } = database.connectionManager;
-      return pools.sequelizePool("write" in pool ? pool.write : pool);
+      const { lib, pool } = database.connectionManager;
+      return pools.sequelizePool("write" in pool ? pool.write : pool, lib);
     },
     poolMethods: [
       [database.connectionManager, "getConnection"],
       [database.connectionManager, "_connect"],
     ],
+    acquirer: [database.connectionManager, "getConnection"],
     // The hook beforeQuery does not get the SQL.
     beforeStatement(check) {
       const query = database.query.bind(database);

@@ -1,6 +1,6 @@
 // Instruments node-postgres. Frameworks create their own clients and pools, so the prototypes are the only place that covers all of them.
 
-import { assertClaims, bind, claimsOf, detach, PROCESS_CLAIM, processWide, scopes } from "./claims";
+import { assertClaims, bind, claimsOf, countAsRunning, detach, PROCESS_CLAIM, processWide, scopes } from "./claims";
 import { Connection, type Request } from "./connection";
 import type { Callback, Client, Pool, QueryConfig, Submittable } from "./driver";
 import { FencingError } from "./errors";
@@ -31,12 +31,17 @@ export function install(pg: Driver = require("pg") as Driver): void {
   once(Object.getPrototypeOf(pg.Pool.prototype) as Pool, instrumentPool);
 }
 
-/** Throws unless `client` sends claims and can run a transaction of its own. */
-export async function assertFencedAndIdle(client: Client): Promise<void> {
+/** Throws unless `client` sends claims. */
+export function assertFenced(client: Client): void {
   if (!client.connection) throw new FencingError(NATIVE_CLIENT);
   if (!(INSTALLED in client)) {
     throw new FencingError("this connection is from another copy of pg, and would write without the claim: run `npm dedupe`, or pass that copy to install()");
   }
+}
+
+/** Throws unless `client` sends claims and can run a transaction of its own. */
+export async function assertFencedAndIdle(client: Client): Promise<void> {
+  assertFenced(client);
   // A client that was opened before install() is unknown until its next query.
   if (!connections.has(client)) await client.query("");
   if (await connections.get(client)?.isInTransaction()) {
@@ -60,6 +65,15 @@ export function detachMethod(owner: object | undefined, name: string): void {
   prototype[name] = replacement;
 }
 
+/** Counts each call of a framework's method that waits for a connection as a running statement of its caller's holds. */
+export function countWaiters(owner: object, name: string): void {
+  const methods = owner as Record<string, (this: unknown, ...args: unknown[]) => Promise<unknown>>;
+  const acquire = methods[name]!;
+  methods[name] = function (...args) {
+    return acquire.apply(this, args).finally(countAsRunning(scopes()));
+  };
+}
+
 function once<T extends object>(prototype: T, instrument: (prototype: T) => void): void {
   if (INSTALLED in prototype) return;
   Object.defineProperty(prototype, INSTALLED, { value: true });
@@ -75,8 +89,15 @@ function withBoundCallbacks(args: unknown[]): unknown[] {
 /** A pool calls a waiter back in the context of whichever request released a client. pool.query() is such a waiter too. */
 function instrumentPool(prototype: Pool): void {
   const { connect, query, newClient } = prototype;
-  prototype.connect = function (...args) {
-    return connect.apply(this, withBoundCallbacks(args));
+  // A waiter counts as a running statement. Otherwise its hold could end cleanly, and it would then write without the claim.
+  prototype.connect = function (callback) {
+    const stopCounting = countAsRunning(scopes());
+    if (typeof callback !== "function") return (connect.call(this) as Promise<unknown>).finally(stopCounting);
+    const bound = bind(callback as (...results: unknown[]) => unknown);
+    return connect.call(this, (...results: unknown[]) => {
+      stopCounting();
+      return bound(...results);
+    });
   };
   prototype.query = function (...args) {
     noteIfUnfencedPrisma(args[0], this);

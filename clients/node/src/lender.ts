@@ -3,7 +3,7 @@
 import { detach } from "./claims";
 import type { Loan, Pool } from "./pools";
 
-/** The limit of connections outside one pool, so that a burst of holds cannot exhaust the server's. */
+/** The limit of one lender's connections outside the pool, so that a burst of holds cannot exhaust the server's. */
 const MAX_SPARES = 5;
 /** As long as node-postgres keeps an idle connection. */
 const IDLE_MILLISECONDS = 10_000;
@@ -33,6 +33,7 @@ export class Lender<C> {
   private readonly idle = new Map<Loan<C>, NodeJS.Timeout>();
   private readonly waiting: (() => void)[] = [];
   private sparesInUse = 0;
+  private ofBlocking?: Lender<C>;
 
   constructor(
     private readonly pool: () => Pool<C>,
@@ -65,8 +66,14 @@ export class Lender<C> {
     });
   }
 
+  /** The lender for statements that may wait for another transaction. It has its own spares, so that they cannot starve the other calls. */
+  forBlocking(): Lender<C> {
+    return (this.ofBlocking ??= new Lender(this.pool, this.kind));
+  }
+
   /** Call it when the application closes its pool. */
   closeSpares(): void {
+    this.ofBlocking?.closeSpares();
     for (const spare of this.idle.keys()) void this.close(spare);
   }
 

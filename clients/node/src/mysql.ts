@@ -1,7 +1,7 @@
 // The library's own statements on MySQL and MariaDB: the guard's procedures, and the test for fencing off.
 
 import { promisify } from "node:util";
-import type { DatabaseAccess, Value } from "./access";
+import { type DatabaseAccess, MAY_BLOCK, type Value } from "./access";
 import { claimsOf, isChecked, lockOf, type Scope } from "./claims";
 import type { MySqlConnection } from "./driver";
 import { FencingError, isLostOwnership, LostOwnership, sqlstate } from "./errors";
@@ -14,8 +14,6 @@ const MISSING_ROUTINE: unknown[] = [1049, 1305, 1370];
 const NO_ACCESS_TO_SCHEMA = 1044;
 const IN_TRANSACTION = 1568;
 const INTERRUPTED = "70100";
-/** The position of that value in PostgreSQL's begin_hold. */
-const MAY_BLOCK = 3;
 
 /** It needs SELECT on the guard's tables. */
 const hasNoClosedGuard = (lock: string) => `select count(*) = 0 from fencedlock.guards g left join fencedlock.openings o on o.guard = g.id

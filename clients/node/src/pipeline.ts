@@ -5,8 +5,9 @@
 import type { Callback, Client, Query, QueryConfig } from "./driver";
 
 /** False where the extended protocol would change the statement's result, or node-postgres would take the claim's Parse for the statement's. */
-export function canPipeline(client: Client, { name, values }: QueryConfig): boolean {
-  const isPrepared = !name || client.connection?.parsedStatements[name] !== undefined;
+export function canPipeline(client: Client, { name, text, values }: QueryConfig): boolean {
+  // After the claim's Parse, node-postgres records the query's text under its name again. Without a text, it would forget the statement.
+  const isPrepared = !name || (Boolean(text) && client.connection?.parsedStatements[name] !== undefined);
   return isPrepared && !client.binary && (values === undefined || values === null || Array.isArray(values)) && client.constructor.Query !== undefined;
 }
 

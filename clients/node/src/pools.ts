@@ -15,6 +15,8 @@ export interface Pool<C> {
   borrowIfFree(): Promise<Loan<C>> | undefined;
   /** Opens a connection outside the pool, with its settings and hooks. Releasing it closes it. */
   open(): Promise<Loan<C>>;
+  /** With node-postgres, a client of the class that it uses. Absent if that is known to be instrumented. */
+  unconnectedClient?(): C;
 }
 
 function ignore(): void {}
@@ -40,6 +42,7 @@ export function pgPool(pool: PgPool): Pool<Client> {
       // A pool that has ended reports that itself.
       return isFull && !pool.ending ? undefined : pool.connect().then((client) => ({ client, release: () => client.release() }));
     },
+    unconnectedClient: () => new pool.Client(pool.options),
     async open() {
       const client = new pool.Client(pool.options).on("error", ignore);
       try {
@@ -87,7 +90,13 @@ export function mysqlPool(pool: MySqlPool): Pool<MySqlConnection> {
   };
 }
 
+/** A framework's copy of the module `pg`. */
+export interface PgModule<C> {
+  Client: new () => C;
+}
+
 export interface KnexClient<C> {
+  driver: PgModule<C>;
   pool: {
     max: number;
     /** It includes the connections that are being validated. */
@@ -108,6 +117,7 @@ export function knexPool<C>(knex: KnexClient<C>): Pool<C> {
       const isFree = !pool || pool.numUsed() + pool.numPendingAcquires() < pool.max;
       return isFree ? knex.acquireConnection().then((client) => ({ client, release: () => knex.releaseConnection(client) })) : undefined;
     },
+    unconnectedClient: () => new knex.driver.Client(),
     async open() {
       const { pool } = knex;
       const client = await pool.creator();
@@ -125,10 +135,11 @@ export interface SequelizePool<C> {
   release(client: C): unknown;
 }
 
-export function sequelizePool<C>(pool: SequelizePool<C>): Pool<C> {
+export function sequelizePool<C>(pool: SequelizePool<C>, driver: PgModule<C>): Pool<C> {
   return {
     // getConnection() awaits its hooks first, and another request could take the last connection meanwhile.
     borrowIfFree: () => (pool.using + pool.waiting < pool.maxSize ? pool.acquire().then((client) => ({ client, release: () => pool.release(client) })) : undefined),
+    unconnectedClient: () => new driver.Client(),
     async open() {
       const client = await pool._factory.create();
       return { client, release: () => pool._factory.destroy(client) };

@@ -7,7 +7,7 @@ import { FencingError, translate } from "./errors";
 import { enterBlock } from "./guard";
 import type { PostgresJs } from "./pools";
 import { simulatedLoss } from "./simulation";
-import { plan } from "./sql";
+import { boundariesOf, plan } from "./sql";
 
 type Handler = ((query: Query) => void) & { options?: object };
 
@@ -35,9 +35,6 @@ interface Session {
   isInTransaction: boolean;
   reserve(): Promise<Reserved> | Reserved;
 }
-
-const BEGIN = /^\s*(begin|start\s+transaction)\b/i;
-const END = /(^|;)\s*(commit|end|rollback|abort|prepare\s+transaction)\b([^;]*)[\s;]*$/i;
 
 const known = processWide("postgres-js", {
   /** The options of the instrumented instances, and the prototypes of their queries. */
@@ -98,16 +95,16 @@ function addClaims(query: Query): void {
     for (const scope of active) scope.wasChecked = true;
   }
 
-  const ending = END.exec(text);
-  if (ending) known.endings++;
-  if (session && (ending || BEGIN.test(text))) session.isInTransaction = !ending || /\b(to|and\s+chain)\b/i.test(ending[3]!);
+  const { ends, leavesOpen } = boundariesOf(text);
+  if (ends) known.endings++;
+  if (session) session.isInTransaction = leavesOpen ?? session.isInTransaction;
 }
 
 function needsClaim(query: Query, text: string, isAlone: boolean): boolean {
   if (query.strings.length === 0 && !query.parts) throw new FencingError("sql.file() cannot carry the claim: read the file, and pass its text to sql.unsafe()");
   const { writes, needsEnter } = plan(text);
   if (!writes || !needsEnter) return false;
-  if (isAlone && (query.streaming || BEGIN.test(text))) throw new FencingError("in a hold, a stream or a string that begins a transaction cannot carry the claim: use sql.begin()");
+  if (isAlone && (query.streaming || boundariesOf(text).begins)) throw new FencingError("in a hold, a stream or a string that begins a transaction cannot carry the claim: use sql.begin()");
   return true;
 }
 

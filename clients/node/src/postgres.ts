@@ -1,6 +1,6 @@
 // The library's statements for PostgreSQL.
 
-import { type DatabaseAccess, endedEarly, notInTransaction, type Routine, type Run } from "./access";
+import { type DatabaseAccess, endedEarly, MAY_BLOCK, notInTransaction, type Routine, type Run } from "./access";
 import { claimsOf } from "./claims";
 import { isAnyTransactionOpen } from "./connection";
 import type { Client } from "./driver";
@@ -34,8 +34,8 @@ const requireClaims = (claims: readonly string[]) => `do $$ begin
   end if;
 end $$`;
 
-/** Sends text with the simple protocol on a connection of the library, and returns the last value of its results. */
-type Send = (text: string, limit?: TimeLimit) => Promise<unknown>;
+/** Sends text with the simple protocol, and returns the last value of its results. */
+type Send<C> = (client: C, text: string) => Promise<unknown>;
 
 function ignore(): void {}
 
@@ -61,26 +61,27 @@ export function nodePostgresAccess(lender: Lender<Client>): DatabaseAccess {
       client.off("error", ignore);
     }
   }
-  return access((text, limit) => lender.lend((client) => send(client, text), limit), false, isAnyTransactionOpen);
+  return access(lender, send, false, isAnyTransactionOpen);
 }
 
 export function postgresJsAccess(lender: Lender<PostgresJs>, needsCheck: boolean): DatabaseAccess {
-  const send: Send = (text, limit) => lender.lend(async (sql) => (await sql.unsafe(text).values()).flat(2).at(-1), limit);
-  return access(send, needsCheck, () => true);
+  const send: Send<PostgresJs> = async (sql, text) => (await sql.unsafe(text).values()).flat(2).at(-1);
+  return access(lender, send, needsCheck, () => true);
 }
 
-function access(send: Send, needsCheck: boolean, mayBeInTransaction: () => boolean): DatabaseAccess {
+function access<C>(lender: Lender<C>, send: Send<C>, needsCheck: boolean, mayBeInTransaction: () => boolean): DatabaseAccess {
   // The statements of one message share a transaction.
-  const sendAlone: Send = (text, limit) => send(`set transaction isolation level read committed; ${text}`, limit);
+  const sendAlone = (text: string, limit?: TimeLimit, from = lender) => from.lend((client) => send(client, `set transaction isolation level read committed; ${text}`), limit);
   // The result is text, whichever type parsers the application has set.
-  const selectAlone = (expression: string, limit?: TimeLimit) => sendAlone(`select (${expression})::text`, limit) as Promise<string>;
+  const selectAlone = (expression: string, limit?: TimeLimit, from = lender) => sendAlone(`select (${expression})::text`, limit, from) as Promise<string>;
 
   return {
     needsCheck,
     mayBeInTransaction,
     call(routine, name, values, limit) {
       const [callee, args] = OF_LOCK.includes(routine) ? [lockFunction(name, routine), values] : [`fencedlock.${routine}`, [name, ...values]];
-      return selectAlone(`${callee}(${args.map(literal).join(", ")})`, limit);
+      const mayBlock = routine === "take" || (routine === "begin_hold" && values[MAY_BLOCK] === true);
+      return selectAlone(`${callee}(${args.map(literal).join(", ")})`, limit, mayBlock ? lender.forBlocking() : lender);
     },
     selectAlone,
     install: async (sql) => void (await sendAlone(sql)),

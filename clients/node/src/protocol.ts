@@ -114,10 +114,11 @@ export class Protocol {
     }
   }
 
+  /** The first attempt never blocks, because it shares its connections with the calls of other keys. */
   private async takeKey(name: string, key: string, ticket: string | null, isWaiting: boolean): Promise<string> {
-    const take = (limit?: TimeLimit) => this.call("begin_hold", name, [key, ticket, isWaiting, limit === undefined, null], limit);
-    const answer = await take(this.limit(name));
-    return answer === "blocked" ? take() : answer;
+    const take = (mayBlock: boolean, limit?: TimeLimit) => this.call("begin_hold", name, [key, ticket, isWaiting, mayBlock, null], limit);
+    const answer = await take(false, this.limit(name));
+    return answer === "blocked" ? take(true) : answer;
   }
 
   /** The work may be committed, so an error must not fail the hold. */

@@ -99,15 +99,34 @@ function untilSemicolon(sql: string, start: number): string {
   return sql.slice(start, end < 0 ? undefined : end);
 }
 
-/** The index of the first statement that commits or rolls back, or -1. */
-function firstEnding(statements: string[]): number {
+/** For each statement, whether it commits or rolls back. */
+function endingsOf(statements: string[]): boolean[] {
   let inBody = false;
-  for (const [index, statement] of statements.entries()) {
-    if (inBody && /^end$/i.test(statement)) inBody = false;
-    else if (END.test(statement)) return index;
-    else inBody ||= ATOMIC_BODY.test(statement);
-  }
-  return -1;
+  return statements.map((statement) => {
+    const closesBody = inBody && /^end$/i.test(statement);
+    inBody = !closesBody && (inBody || ATOMIC_BODY.test(statement));
+    return !closesBody && END.test(statement);
+  });
+}
+
+/** What the statements of a string do to the session's transaction. */
+export interface Boundaries {
+  readonly begins: boolean;
+  /** One of them commits or rolls back, possibly to a savepoint. */
+  readonly ends: boolean;
+  /** Whether a transaction is open afterwards. Undefined if they neither begin nor end one. */
+  readonly leavesOpen: boolean | undefined;
+}
+
+export function boundariesOf(sql: string): Boundaries {
+  const statements = statementsOf(sql);
+  const endings = endingsOf(statements);
+  const last = statements.filter((statement, index) => endings[index] || BEGIN.test(statement)).at(-1);
+  return {
+    begins: statements.some((statement) => BEGIN.test(statement)),
+    ends: endings.includes(true),
+    leavesOpen: last === undefined ? undefined : BEGIN.test(last) || /\b(to|and\s+chain)\b/i.test(last),
+  };
 }
 
 /** An estimate for the test helper. It misses the writes inside a function. */
@@ -136,7 +155,7 @@ function isControl(statement: string): boolean {
 /** Throws if `sql` would drop the claim before its last statement. */
 export function plan(sql: string): Plan {
   const statements = statementsOf(sql);
-  const ending = firstEnding(statements);
+  const ending = endingsOf(statements).indexOf(true);
   if (ending >= 0 && ending < statements.length - 1) {
     throw new FencingError(
       "the statements after COMMIT or ROLLBACK in one SQL string would lose the claim: send each as a query of its own, or use your framework's transaction API",

@@ -55,6 +55,14 @@ test("a prepared statement whose first execution is refused works for the next o
   assert.deepEqual(await notes(), ["prepared", "prepared"]);
 });
 
+test("a prepared statement stays usable after a hold has run it by its name alone", async () => {
+  const prepared = { name: "insertion", text: insertion("prepared") };
+  await client.query(prepared);
+  await hold(() => client.query({ name: prepared.name, values: [] }));
+  await client.query(prepared);
+  assert.deepEqual(await notes(), ["prepared", "prepared", "prepared"]);
+});
+
 test("a transaction that began in a hold enters with its claim, whichever context continues it", async () => {
   for (const around of [detach, (send) => detach(() => hold(send, {}, `${key}-2`))]) {
     await lostHold(async () => {
@@ -90,6 +98,40 @@ test("a connection that a former owner's query opens is prepared without its cla
     await lostHold(() => takeOver().then(() => Promise.all([assert.rejects(write("stale"), isLostOwnership), detach(() => write("web"))])));
   }
   assert.deepEqual(await notes(), ["web", "web"]);
+});
+
+test("a write that waits for a connection when the work returns stays checked", async () => {
+  const [small, database, sequelize] = [new pg.Pool({ connectionString, max: 1 }), knex(), new Sequelize(connectionString, { logging: false, pool: { max: 1 } })];
+  closers.push(() => small.end(), () => sequelize.close());
+  fences(sequelize);
+  const occupyPool = () => small.connect().then((occupied) => () => occupied.release());
+  const occupyWithTransaction = (of) => () => of.transaction().then((transaction) => () => transaction.rollback());
+  const stacks = [
+    [occupyPool, (sql) => small.query(sql)],
+    [occupyPool, (sql) => small.connect().then((own) => own.query(sql).finally(() => own.release()))],
+    [occupyWithTransaction(database), async (sql) => await database.raw(sql)],
+    [occupyWithTransaction(sequelize), (sql) => sequelize.query(sql)],
+  ];
+
+  for (const [occupy, send] of stacks) {
+    const vacate = await occupy();
+    let abandoned;
+    await hold(async () => {
+      abandoned = Promise.allSettled([send(insertion("stale"))]);
+      await client.query("select");
+    }).then(takeOver).finally(vacate);
+    assert.ok(isLostOwnership((await abandoned)[0].reason), String(send));
+
+    let resume, released;
+    await hold(async () => {
+      await send("select 1");
+      released = new Promise((resolve) => (resume = resolve)).then(() => send(insertion("released")));
+    });
+    await takeOver();
+    resume();
+    await released;
+  }
+  assert.deepEqual(await notes(), stacks.map(() => "released"));
 });
 
 test("a refused COMMIT ends its transaction, so the next user of the connection does not fail", async () => {

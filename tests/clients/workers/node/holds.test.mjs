@@ -174,6 +174,31 @@ test("a take that exceeds query_timeout leaves no busy connection in the pool", 
   assert.equal(connections, 0);
 });
 
+test("takes that wait for a former owner do not delay the hold of another key", async () => {
+  const full = new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 1, application_name: key });
+  const [occupied, former] = [await full.connect(), await pool.connect()];
+  const holdOf = (ofKey) => fences(full).hold(REPORT, ofKey, free, increment);
+  const keys = Array.from({ length: 5 }, (_, number) => `${key}-${number}`);
+  const claims = await Promise.all(keys.map(takeWithoutHold));
+  await former.query("begin");
+  for (const claim of claims) await former.query("select fencedlock.enter($1)", [claim]);
+
+  let finished = 0;
+  const blocked = Promise.allSettled(keys.map((each) => holdOf(each).finally(() => finished++)));
+  const waiting = "select from pg_stat_activity where application_name = $1 and wait_event_type in ('Lock', 'Timeout')";
+  try {
+    while ((await pool.query(waiting, [key])).rowCount < keys.length) assert.equal(finished, 0);
+    await holdOf(key);
+    assert.equal(finished, 0);
+  } finally {
+    await former.query("rollback").finally(() => former.release());
+    await blocked;
+    occupied.release();
+    await full.end();
+  }
+  assert.deepEqual((await blocked).map(({ reason }) => reason), keys.map(() => undefined));
+});
+
 test("a key arrives unchanged, whichever characters it has", async () => {
   const keys = ["it's", "back\\slash\\", "é😀", "$1 ? :name", "line\nbreak"].map((text) => key + text);
   for (const each of keys) await assert.rejects(fences(pool).hold(REPORT, each, free, () => takeWithoutHold(each)), LostOwnership);

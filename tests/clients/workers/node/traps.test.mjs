@@ -571,6 +571,30 @@ test("a set-up that cannot be fenced fails the hold before the lock is acquired"
   await assert.rejects(attempt(foreign), /another copy of pg/);
 });
 
+test("with takePool, the application's database is checked too, and without a connection", async () => {
+  const attempt = (database, lock, options) => fences(database, { takePool: admin, ...options }).hold(REPORT, key, lock, () => 7);
+  const path = require.resolve("pg/lib/client.js");
+  delete require.cache[path];
+  const copy = { ...pg, Client: require(path) };
+  class Native {}
+  const foreignKnex = knex();
+  foreignKnex.client.driver = copy;
+
+  for (const foreign of [new pg.Pool({ Client: copy.Client }), foreignKnex, new Sequelize(connectionString, { dialectModule: copy })]) {
+    await assert.rejects(attempt(foreign, assert.fail), /another copy of pg/);
+  }
+  await assert.rejects(attempt(new pg.Pool({ Client: Native }), assert.fail), /pg-native/);
+  const rustEngine = { _activeProvider: "postgresql", _engineConfig: {}, _engine: { name: "LibraryEngine" }, $transaction() {} };
+  await assert.rejects(attempt(rustEngine, assert.fail), /Prisma without @prisma\/adapter-pg/);
+
+  const occupied = await pool.connect();
+  closers.push(() => occupied.release());
+  let connections = 0;
+  pool.on("connect", () => connections++);
+  for (const database of [pool, knex(), sequelize()[0]]) assert.equal(await attempt(database, free), 7);
+  assert.equal(connections, 0);
+});
+
 test("bad arguments are rejected", async () => {
   for (const badKey of [undefined, {}, 1.5, 2 ** 53]) await assert.rejects(fences(pool).hold(REPORT, badKey, free, assert.fail), TypeError);
   await assert.rejects(fences(pool).hold(REPORT, key, () => "OK", assert.fail), /release\(\) or unlock\(\)/);

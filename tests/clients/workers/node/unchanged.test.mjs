@@ -192,6 +192,24 @@ if (STACK === "postgres.js") {
     assert.equal((await rows()).length, 1);
   });
 
+  test("a comment does not hide BEGIN or COMMIT, and quoted text does not end a transaction", async () => {
+    const work = async (reserved) => {
+      await reserved`/* c */ begin`;
+      await reserved`do $$ begin perform 1; end $$`;
+      await insert("undone", reserved);
+      await reserved`rollback`;
+
+      await reserved`begin`;
+      await insert("owner", reserved);
+      await reserved`/* c */ commit`;
+      await takeOver();
+      await insert("stale", reserved);
+    };
+
+    await assert.rejects(hold(() => onReserved(work)), { message: /does not own its key/ });
+    assert.deepEqual((await rows()).map(([note]) => note), ["owner"]);
+  });
+
   test("a query that cannot carry the claim fails before it is sent", async () => {
     const copy = (on) => on`copy items (run, note) from stdin`.writable();
     await hold(async () => {
