@@ -36,7 +36,7 @@ def test_migrations(libraries: Libraries, postgres: Postgres) -> None:
     [
         *((program, "triggers") for program in ["lock_forms", "late_writes", "explicit_check", "no_harm"]),
         *((program, "checked") for program in ["late_writes", "explicit_check", "checked_transactions"]),
-        *((program, "checked") for program in ["ordinary_code", "other_connections"]),
+        *((program, "checked") for program in ["ordinary_code", "other_connections", "own_calls"]),
     ],
 )
 def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureRequest, libraries: Libraries, redis_ports: list[int]) -> None:

@@ -113,14 +113,16 @@ def current(*others: Scope) -> str:
 
 def carry(*others: Scope) -> str:
     """Like `current`, and records that a statement has the claims."""
-    own = active()
-    for scope in (*own, *others):
+    for scope in (*active(), *others):
         scope.has_statement = True
-
-    # Another task that has begun to work in a hold may be abandoned by it, so it stays checked.
-    if begun := [scope for scope in own if not scope.ended and scope not in _retained.get() and scope.owner not in (None, owner())]:
-        _retained.set((*_retained.get(), *begun))
+    note_work()
     return current(*others)
+
+
+def note_work() -> None:
+    """Another task that has begun to work in a hold may be abandoned by it, so it stays checked."""
+    if begun := [scope for scope in scopes.get() if not scope.ended and scope not in _retained.get() and scope.owner not in (None, owner())]:
+        _retained.set((*_retained.get(), *begun))
 
 
 def unfinished(candidates: Iterable[Scope]) -> list[Scope]:

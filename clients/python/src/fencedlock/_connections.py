@@ -12,10 +12,10 @@ import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from concurrent import futures
-from contextlib import AsyncExitStack, closing, nullcontext, suppress
-from dataclasses import dataclass, field
+from contextlib import AsyncExitStack, closing, contextmanager, nullcontext, suppress
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from . import _coroutines, _transactions
@@ -23,6 +23,7 @@ from ._coroutines import finish, resolve
 from ._errors import FencingError
 
 LIMIT_SECONDS = 2
+_LONG_LIMIT_SECONDS = 10
 # Cloud firewalls drop an idle connection after four minutes or more, without telling the client.
 _MAX_IDLE_SECONDS = 230
 # The event loop keeps only weak references to its tasks.
@@ -30,11 +31,16 @@ _tasks: set[asyncio.Task[Any]] = set()
 
 
 class Limit(enum.Enum):
-    """What must happen within LIMIT_SECONDS."""
+    """What must happen within `seconds`."""
 
     NONE = enum.auto()
     CONNECTION = enum.auto()
     ANSWER = enum.auto()
+    SLOW_ANSWER = enum.auto()
+
+    @property
+    def seconds(self) -> float:
+        return _LONG_LIMIT_SECONDS if self is Limit.SLOW_ANSWER else LIMIT_SECONDS
 
 
 # Runs a statement in a transaction of its own at READ COMMITTED, and returns its value or an awaitable of it. A script has None for parameters, and no value.
@@ -90,14 +96,36 @@ class _Call:
                 self.connection = None
 
     def is_late(self, limit: Limit) -> bool:
-        """For a call that has no answer after LIMIT_SECONDS."""
-        return limit is Limit.ANSWER or self.connection is None
+        """For a call that has no answer after the limit's time."""
+        return limit is not Limit.CONNECTION or self.connection is None
 
     def abandon(self) -> None:
         with self.mutex, suppress(Exception):
             self.is_abandoned = True
             if self.connection is not None:
                 self.driver.interrupt(self.connection)
+
+    @contextmanager
+    def abandoned_after(self, limit: Limit) -> Iterator[None]:
+        """Limits a call on the caller's thread, once it has its connection."""
+        timer = threading.Timer(limit.seconds, self.abandon)
+        timer.daemon = True
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+
+
+def query_on(driver: Driver, connection: Any, statement: str, parameters: Sequence[object] | None, limit: Limit, discard: Callable[[], object]) -> Any:
+    """A call on the application's own connection. If it passes its limit, that breaks the connection, and `discard` runs."""
+    call = _Call(driver, statement, parameters)
+    try:
+        with nullcontext() if limit is Limit.NONE else call.abandoned_after(limit):
+            return finish(call.run(connection))
+    finally:
+        if call.is_abandoned:
+            discard()
 
 
 @dataclass
@@ -119,6 +147,7 @@ class Connections:
     def __init__(self, driver: Driver, connect: Callable[[], Any], size: int | None = None, setting: str = "take_url") -> None:
         self._driver, self._connect, self._size, self._setting = driver, connect, size, setting
         self._spares: _SparesByOwner = {}
+        self._borrows = False
         weakref.finalize(self, _close_all, driver, self._spares)
 
     def query(self, statement: str, parameters: Sequence[object] | None, limit: Limit) -> Any:
@@ -126,6 +155,10 @@ class Connections:
         if self._driver.is_async:
             return self._in_task(call, limit)
         work = self._run(call, self._spares_of(None), _transactions.may_be_open())
+        # A lent connection may belong to the caller's thread.
+        if limit is Limit.SLOW_ANSWER and self._borrows:
+            with call.abandoned_after(limit):
+                return finish(work)
         return finish(work) if limit is Limit.NONE else self._in_thread(call, work, limit)
 
     def close(self) -> None:
@@ -144,7 +177,7 @@ class Connections:
 
         threading.Thread(target=contextvars.copy_context().run, args=[run], name="fencedlock", daemon=True).start()
         try:
-            if not futures.wait([result], LIMIT_SECONDS).done and call.is_late(limit):
+            if not futures.wait([result], limit.seconds).done and call.is_late(limit):
                 raise NoConnection(self._setting)
             return result.result()
         finally:
@@ -157,7 +190,7 @@ class Connections:
         task.add_done_callback(_forget)
         try:
             if limit is not Limit.NONE:
-                await asyncio.wait([task], timeout=LIMIT_SECONDS)
+                await asyncio.wait([task], timeout=limit.seconds)
                 if not task.done() and call.is_late(limit):
                     raise NoConnection(self._setting)
             await asyncio.wait([task])
@@ -192,6 +225,7 @@ class Connections:
             opened = vars(opened)["thing"] if isinstance(opened, closing) else opened
             opened = opened if hasattr(opened, "__aenter__") else await resolve(opened)
             if not self._driver.is_connection(opened):
+                self._borrows = True
                 return await call.run(await self._enter(stack, opened))
             self._driver.adopt(opened)
             return await self._run_and_keep(call, opened, spares)
@@ -221,6 +255,19 @@ class Connections:
                 spares.idle.append((connection, time.monotonic()))
             else:
                 _close(self._driver, connection)
+
+
+class ApplicationCheck:
+    """With a separate address, no call sees the application's connections. So this passes one from `connect` to `require_fenced`, until that has succeeded."""
+
+    def __init__(self, driver: Driver, connect: Callable[[], Any], require_fenced: Callable[[Any], None]) -> None:
+        self._connections = Connections(replace(driver, run=lambda connection, *_: require_fenced(connection)), connect, size=0)
+        self._has_passed = False
+
+    async def __call__(self, limit: Limit) -> None:
+        if not self._has_passed:
+            await resolve(self._connections.query("", None, limit))
+            self._has_passed = True
 
 
 def _forget(task: asyncio.Task[Any]) -> None:

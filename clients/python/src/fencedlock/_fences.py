@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from . import _locks, _migration, _setting, _takes
 from ._callbacks import Attempt, Overtaken
-from ._connections import Limit, Query
+from ._connections import ApplicationCheck, Limit, Query
 from ._coroutines import finish
 from ._errors import FencingError
 from ._guard import Guard, Taken
@@ -25,9 +25,17 @@ Keys = Key | Sequence[Key] | Set[Key]
 class Fences:
     """The fences of one database. The function `fences` of each database integration returns one."""
 
-    def __init__(self, query: Query, fencing: Callable[[], object], *, dialect: str = "postgresql", close: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self,
+        query: Query,
+        fencing: Callable[[], object],
+        *,
+        dialect: str = "postgresql",
+        close: Callable[[], None] = lambda: None,
+        check: ApplicationCheck | None = None,
+    ) -> None:
         """`fencing` returns the application's own value for FENCEDLOCK_FENCING, or None. Each hold asks for it."""
-        self._query, self._fencing, self._dialect, self._close = query, fencing, dialect, close
+        self._query, self._fencing, self._dialect, self._close, self._check = query, fencing, dialect, close, check
         self._holder = f"{socket.gethostname()}_{uuid.uuid4()}"
 
     def hold(self, name: str, key: Keys, lock: AnyLock, *, waits: bool | None = None, require_check: bool = False, allow_procedures: bool = False) -> Hold:
@@ -112,7 +120,7 @@ class Fences:
         self._close()
 
     def _guard(self, name: str) -> Guard:
-        return Guard(name, self._query, lambda: _setting.is_off(self._fencing()), is_mysql=self._dialect == "mysql")
+        return Guard(name, self._query, lambda: _setting.is_off(self._fencing()), is_mysql=self._dialect == "mysql", check=self._check)
 
     async def _run(self, name: str, key: Keys, using: Callable[..., object], work: Callable[..., object], waits: bool, is_async: bool, **options: bool) -> Any:  # noqa: ANN401
         guard, keys = self._guard(name), _texts(key)

@@ -1,11 +1,12 @@
 """The calls of one lock's guard. Each is one message, in a transaction of its own."""
 
 import enum
+import functools
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from . import _claims, _must_change, _sql, _transactions, _unfenced
-from ._connections import LIMIT_SECONDS, Limit, NoConnection, Query
+from ._connections import LIMIT_SECONDS, ApplicationCheck, Limit, NoConnection, Query
 from ._coroutines import resolve
 from ._errors import FencingError
 
@@ -47,9 +48,13 @@ class Taken(NamedTuple):
 class Guard:
     """While the caller may have an open transaction, a call has a time limit: a pooler may have no other connection until that transaction ends."""
 
-    def __init__(self, name: str, query: Query, is_off: Callable[[], bool], is_mysql: bool) -> None:
+    def __init__(self, name: str, query: Query, is_off: Callable[[], bool], is_mysql: bool, check: ApplicationCheck | None) -> None:
         self.name, self.is_off, self.is_mysql = name, is_off, is_mysql
-        self._query = query
+        self._query, self._check = query, check
+
+    async def check_application(self) -> None:
+        if self._check:
+            await self._send(self._check, Limit.ANSWER, Limit.NONE)
 
     async def ticket(self) -> int:
         if self.is_mysql:
@@ -69,11 +74,14 @@ class Guard:
         return _words(answer)
 
     async def end(self, claims: str, has_succeeded: bool) -> tuple[Mode, State]:
+        """It always has a time limit, because the lock's waiters may fill a pooler with their transactions."""
+        if self.is_mysql:
+            query = functools.partial(self._query, _sql.MYSQL_END_HOLD, [self.name, claims, has_succeeded])
+        else:
+            query = functools.partial(self._query, self._own(_sql.END_HOLD, "end_hold"), [claims, has_succeeded])
+
         try:
-            if self.is_mysql:
-                mode, state = _words(await self.call(_sql.MYSQL_END_HOLD, [self.name, claims, has_succeeded]))
-            else:
-                mode, state = _words(await self.call(self._own(_sql.END_HOLD, "end_hold"), [claims, has_succeeded]))
+            mode, state = _words(await self._send(query, Limit.ANSWER, Limit.SLOW_ANSWER))
             return Mode(mode), State(state)
         except Exception:
             # The work may be committed, so this must not fail the hold.
@@ -111,9 +119,12 @@ class Guard:
             await resolve(self._query(script, None, Limit.NONE))
 
     async def call(self, statement: str, parameters: Sequence[object], limit: Limit = Limit.ANSWER) -> Any:  # noqa: ANN401
+        return await self._send(functools.partial(self._query, statement, parameters), limit, Limit.NONE)
+
+    async def _send(self, query: Callable[[Limit], Any], in_transaction: Limit, otherwise: Limit) -> Any:  # noqa: ANN401
         try:
             with _claims.using(()), _sql.refusals():
-                return await resolve(self._query(statement, parameters, limit if _transactions.may_be_open() else Limit.NONE))
+                return await resolve(query(in_transaction if _transactions.may_be_open() else otherwise))
         except NoConnection as setting:
             problem = f"the hold of {self.name} got no database connection within {LIMIT_SECONDS} s"
             raise FencingError(f"{problem}. Behind a pooler, give its calls a separate address with {setting}") from None

@@ -93,10 +93,9 @@ class Pipelining:
         finally:
             self._check = ""
 
-    def _maybe_prepare_gen(self: Any, pgq: Any, *, prepare: bool | None = None, binary: bool | None = None) -> Generator[Any, Any, None]:
+    def _maybe_prepare_gen(self: Any, pgq: Any, *, prepare: bool | None = None, binary: bool | None = None) -> Generator[Any, Any, Any]:
         if not self._check:
-            yield from super()._maybe_prepare_gen(pgq, prepare=prepare, binary=binary)  # type: ignore[misc]
-            return
+            return (yield from super()._maybe_prepare_gen(pgq, prepare=prepare, binary=binary))  # type: ignore[misc]
 
         pgconn = self.connection.pgconn
         pgconn.enter_pipeline_mode()
@@ -106,7 +105,8 @@ class Pipelining:
         finally:
             results = yield from _finish_pipeline(pgconn, self._check_results)
         self._check_results(results)
-        self._set_results(results[1:])
+        # In psycopg 3.1, the caller stores the results.
+        return self._set_results(results[1:]) if hasattr(self, "_set_results") else results[1:]
 
 
 def _finish_pipeline(pgconn: Any, raise_first_error: Callable[[list[Any]], None]) -> Generator[Any, Any, list[Any]]:
@@ -126,6 +126,11 @@ def _finish_pipeline(pgconn: Any, raise_first_error: Callable[[list[Any]], None]
     return results[:-1]
 
 
+def opener(pool: Any) -> Any:
+    """The function that opens a connection like the pool's, outside it."""
+    return pool._connect
+
+
 def beside(pool: Any, driver: _connections.Driver, url: str | None, connect: Callable[[], Any] | None) -> _connections.Connections:
     """The library's connections for a pool of psycopg_pool. They are opened like the pool's, unless there is `connect`, and are closed with it."""
 
@@ -138,6 +143,6 @@ def beside(pool: Any, driver: _connections.Driver, url: str | None, connect: Cal
 
     by_url: dict[str | None, _connections.Connections] = vars(pool).setdefault("_fencedlock", {})
     if url not in by_url:
-        connections = by_url[url] = _connections.Connections(dataclasses.replace(driver, adopt=adopt), connect or pool._connect, pool.max_size or None)
+        connections = by_url[url] = _connections.Connections(dataclasses.replace(driver, adopt=adopt), connect or opener(pool), pool.max_size or None)
         pool.close = close
     return by_url[url]

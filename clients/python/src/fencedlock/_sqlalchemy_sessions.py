@@ -55,7 +55,8 @@ def _keep(session: Session, *scopes: _claims.Scope) -> None:
 
 @event.listens_for(Session, "after_attach")
 def _after_attach(session: Session, _instance: object) -> None:
-    """A session may send nothing for a new object until it commits."""
+    """A session may send nothing for a new object until it commits, which `async_sessionmaker.begin` does in another task."""
+    _claims.note_work()
     _keep(session, *_claims.active())
 
 
@@ -100,6 +101,8 @@ def _after_transaction_create(session: Session, transaction: SessionTransaction)
         _begun_in[session] = _claims.scopes.get()
     # Each flush runs in a subtransaction, which ends before the flush returns.
     elif transaction.origin is SessionTransactionOrigin.SUBTRANSACTION and (scopes := _changed_in.get(session)):
+        # What the flush's statements note ends with `retaining`.
+        _claims.note_work()
         _flushes[transaction] = stack = ExitStack()
         stack.enter_context(_claims.retaining(scopes))
 

@@ -24,6 +24,8 @@ class Taker:
 
     async def prepare(self, keys: Sequence[str]) -> None:
         """Runs before the lock is first acquired."""
+        if self._is_for_work:
+            await self._guard.check_application()
         await _review_own_transactions(self._guard, keys)
         if not self._is_waiting_lock and not await self._guard.skips_fence():
             self._ticket = await self._guard.ticket()
@@ -94,6 +96,7 @@ async def _take_while_owned(taker: Taker, keys: Sequence[str], acquisition: Acqu
 async def acquire_and_present(guard: Guard, lock: OrderedLock, holder: str, keys: Sequence[str], is_async: bool) -> tuple[Acquisition, list[Taken]]:
     """For a lock with ordered tokens."""
     _locks.check_usable(lock, is_async)
+    await guard.check_application()
     if not keys or await guard.skips_fence():
         return await _locks.acquire_token(guard.name, lock), [Taken() for _ in keys]
     if guard.is_mysql:

@@ -198,10 +198,14 @@ def install(connection: Any) -> None:
     connection.__class__ = _postgres.combine(Connection, existing)
 
 
-async def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
+def _require_fenced(connection: Any) -> None:
     # A pool lends a proxy, which forwards attributes but has a class of its own.
     if not hasattr(connection, "_sends_claims"):
         raise FencingError("this connection would write without the claim: set its connection_class to fencedlock.asyncpg.Connection")
+
+
+async def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
+    _require_fenced(connection)
     if connection.is_in_transaction():
         raise FencingError(_sql.NOT_IDLE)
     if parameters is None:
@@ -225,16 +229,18 @@ _DRIVER = _connections.Driver(
 )
 
 
+async def _open_like(pool: Any) -> Any:
+    connection = await pool._get_new_connection()
+    if pool._setup:
+        await pool._setup(connection)
+    return connection
+
+
 def _beside(pool: Any, url: str | None) -> _connections.Connections:
     """The library's connections for a pool. They are opened like the pool's, and closed with it. The pool has no public API for either."""
 
     async def connect() -> Any:
-        if url:
-            return await asyncpg.connect(url, connection_class=Connection)
-        connection = await pool._get_new_connection()
-        if pool._setup:
-            await pool._setup(connection)
-        return connection
+        return await (asyncpg.connect(url, connection_class=Connection) if url else _open_like(pool))
 
     def closing_too(method: Callable[[Any], Any]) -> Callable[[Any], Any]:
         def close(pool: Any) -> Any:
@@ -260,7 +266,8 @@ def fences(connect: Callable[[], AbstractAsyncContextManager[Any] | Awaitable[An
     `fencing` applies unless FENCEDLOCK_FENCING is set. `take_url` is a separate address for the library's own calls, such as one that bypasses PgBouncer.
     """
     if isinstance(pool := getattr(connect, "__self__", None), asyncpg.Pool):
-        connections = _beside(pool, take_url)
+        connections, connect = _beside(pool, take_url), functools.partial(_open_like, pool)
     else:
         connections = _connections.Connections(_DRIVER, functools.partial(asyncpg.connect, take_url, connection_class=Connection) if take_url else connect)
-    return Fences(connections.query, lambda: fencing, close=connections.close)
+    check = _connections.ApplicationCheck(_DRIVER, connect, _require_fenced) if take_url else None
+    return Fences(connections.query, lambda: fencing, close=connections.close, check=check)

@@ -19,7 +19,6 @@ from django.db.backends.signals import connection_created
 from django.db.migrations.operations.base import Operation
 
 from . import _claims, _connections, _migration, _must_change, _setting, _sql, _transactions, _unfenced
-from ._coroutines import finish, resolve
 from ._errors import FencingError, LostOwnership
 from ._fences import Fences
 
@@ -144,16 +143,20 @@ def _query(alias: str, statement: str, parameters: Sequence[object] | None, limi
 
     current = connections[alias]
     with current.wrap_database_errors:
-        if _is_available(current):
-            return finish(resolve(_module(current)._DRIVER.run(current.connection, statement, parameters)))
+        if _is_available(current, limit):
+            return _connections.query_on(_module(current)._DRIVER, current.connection, statement, parameters, limit, discard=current.close)
         return _spare_connections(current).query(statement, parameters, limit)
 
 
-def _is_available(current: BaseDatabaseWrapper) -> bool:
+def _is_available(current: BaseDatabaseWrapper, limit: _connections.Limit) -> bool:
     """Whether a call can use the thread's own connection. It has to commit, and must not wait for Django's pool."""
     if _TAKE_SETTING in current.settings_dict or _transactions.may_be_open():
         return False
     if current.connection is None and current.settings_dict["OPTIONS"].get("pool"):
+        return False
+    # Django's connecting and its health check have no time limit.
+    needs_health_check = current.health_check_enabled and not current.health_check_done  # type: ignore[attr-defined]
+    if limit is not _connections.Limit.NONE and (current.connection is None or needs_health_check):
         return False
     current.close_if_health_check_failed()
     return current.get_autocommit()

@@ -124,9 +124,13 @@ def install(connection: object) -> None:
     connection.cursor_factory = _postgres.combine(fenced, existing)
 
 
-async def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
+def _require_fenced(connection: Any) -> None:
     if not issubclass(connection.cursor_factory, Cursor | AsyncCursor):
         raise FencingError("this connection would write without the claim: set its cursor_factory to fencedlock.psycopg.Cursor or AsyncCursor")
+
+
+async def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
+    _require_fenced(connection)
     if SESSION.is_in_transaction(connection):
         raise FencingError(_sql.NOT_IDLE)
 
@@ -157,15 +161,15 @@ _ASYNC_DRIVER = dataclasses.replace(_DRIVER, is_async=True)
 
 def _fences(driver: _connections.Driver, connect: Callable[[], Any], fencing: Fencing | None, take_url: str | None) -> Fences:
     pool: Any = getattr(connect, "__self__", None)
+    is_pool = isinstance(pool, getattr(sys.modules.get("psycopg_pool.base"), "BasePool", ()))
+    check = None
     if take_url:
+        check = _connections.ApplicationCheck(driver, _psycopg_internals.opener(pool) if is_pool else connect, _require_fenced)
         kind: Any = psycopg.AsyncConnection if driver.is_async else psycopg.Connection
         connect = functools.partial(kind.connect, take_url, cursor_factory=AsyncCursor if driver.is_async else Cursor)
 
-    if isinstance(pool, getattr(sys.modules.get("psycopg_pool.base"), "BasePool", ())):
-        connections = _psycopg_internals.beside(pool, driver, take_url, connect if take_url else None)
-    else:
-        connections = _connections.Connections(driver, connect)
-    return Fences(connections.query, lambda: fencing, close=connections.close)
+    connections = _psycopg_internals.beside(pool, driver, take_url, connect if take_url else None) if is_pool else _connections.Connections(driver, connect)
+    return Fences(connections.query, lambda: fencing, close=connections.close, check=check)
 
 
 def fences(connect: Callable[[], AbstractContextManager[psycopg.Connection[Any]]], *, fencing: Fencing | None = None, take_url: str | None = None) -> Fences:

@@ -219,9 +219,13 @@ def install(connection: Any) -> None:
         connection.cursor_factory = _fenced(connection.cursor_factory)
 
 
-def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
+def _require_fenced(connection: Any) -> None:
     if not isinstance(connection, Connection) and connection.cursor_factory is not _fenced(connection.cursor_factory):
         raise FencingError("this connection would write without the claim: set its connection_factory to fencedlock.psycopg2.Connection")
+
+
+def _run(connection: Any, statement: str, parameters: Sequence[object] | None) -> object:
+    _require_fenced(connection)
     if _SESSION.is_in_transaction(connection):
         raise FencingError(_sql.NOT_IDLE)
 
@@ -259,10 +263,9 @@ def fences(connect: Callable[[], AbstractContextManager[Any]], *, fencing: Fenci
     """
 
     def open_or_lend() -> Any:
-        if take_url:
-            return psycopg2.connect(take_url, connection_factory=Connection)
         # `with connection` does not close it, so it may be the application's.
         return nullcontext(lent) if isinstance(lent := connect(), extensions.connection) else lent
 
-    connections = _connections.Connections(_DRIVER, open_or_lend)
-    return Fences(connections.query, lambda: fencing, close=connections.close)
+    check = _connections.ApplicationCheck(_DRIVER, open_or_lend, _require_fenced) if take_url else None
+    connections = _connections.Connections(_DRIVER, functools.partial(psycopg2.connect, take_url, connection_factory=Connection) if take_url else open_or_lend)
+    return Fences(connections.query, lambda: fencing, close=connections.close, check=check)

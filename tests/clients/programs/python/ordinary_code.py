@@ -1,8 +1,9 @@
 """What the frameworks' manuals teach works with a hold as with the plain lock, although a successor takes the key at once."""
 
+import asyncio
 import threading
 import unittest
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 
@@ -18,7 +19,7 @@ from django.db import connection, transaction
 from fencedlock import LostOwnership
 from guarded import ADDRESS, DATABASE, LOCK, MYSQL_ADDRESS, PORT, URL, Guarded, on_another_thread
 from sqlalchemy import Column, Integer, Text
-from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, declarative_base
 
 LOGIN = {"HOST": "127.0.0.1", "PORT": PORT, "USER": "shop", "PASSWORD": "shop"}
@@ -128,6 +129,39 @@ class Asynchronous(Ordinary, unittest.IsolatedAsyncioTestCase):
                     self.assertEqual(self.is_key_locked(), changes, driver)
                 await session.commit()
         self.assertEqual(self.notes(), ["changed", "changed"])
+
+    async def test_a_task_stays_checked_only_if_it_has_flushed_in_the_hold(self) -> None:
+        engine = create_async_engine(f"postgresql+asyncpg://{ADDRESS}")
+        self.addAsyncCleanup(engine.dispose)
+        fences, sessions = fencedlock.sqlalchemy.fences(engine), async_sessionmaker(engine)
+        session = await self.enterAsyncContext(sessions())
+        barrier = asyncio.Barrier(2)
+
+        async def add(note: str) -> None:
+            async with sessions.begin() as own:
+                own.add(Item(run=self.key, note=note))
+
+        async def work(first: Callable[[], Awaitable[None]], note: str) -> None:
+            await first()
+            await barrier.wait()
+            await barrier.wait()
+            await add(note)
+
+        async def abandon(first: Callable[[], Awaitable[None]], note: str) -> None:
+            async with fences.hold(LOCK, self.key, nullcontext()):
+                session.add(Item(run=self.key, note="owner"))
+                task = asyncio.create_task(work(first, note))
+                await barrier.wait()
+                await session.commit()
+            self.take()
+            await barrier.wait()
+            await task
+
+        for first in [session.commit, lambda: add("owner")]:
+            with self.assertRaises(LostOwnership):
+                await abandon(first, "stale")
+        await abandon(lambda: asyncio.sleep(0), "follow-up")
+        self.assertEqual(self.notes(), ["owner"] * 4 + ["follow-up"])
 
 
 class Django(Ordinary):

@@ -4,8 +4,10 @@ import asyncio
 import os
 import threading
 import unittest
+from collections.abc import Generator
 from contextlib import closing, nullcontext
 from types import SimpleNamespace
+from typing import Any
 from unittest import mock
 
 import asyncpg
@@ -78,7 +80,29 @@ class UnsupportedDriver(unittest.TestCase):
                 cursor.execute("select 1")
 
 
+class EarlyCursor(psycopg.Cursor):
+    """As in psycopg 3.1, `_maybe_prepare_gen` returns the results, and there is no `_set_results`."""
+
+    _set_results = property()
+
+    def _execute_gen(self, query: str, *_: object, **_options: object) -> Generator[Any, Any, None]:
+        yield from self._start_query(query)
+        self._results = yield from self._maybe_prepare_gen(self._convert_query(query))
+        self._select_current_result(0)
+
+    def _maybe_prepare_gen(self, query: object, **_options: object) -> Generator[Any, Any, Any]:
+        self._execute_send(query)
+        return (yield from psycopg.generators.execute(self._pgconn))
+
+
 class Psycopg(unittest.TestCase):
+    def test_an_early_cursor_gets_its_results(self) -> None:
+        with psycopg.connect(f"postgresql://{ADDRESS}", cursor_factory=EarlyCursor, autocommit=True) as database:
+            fencedlock.psycopg.install(database)
+            self.assertEqual(database.execute(READ_CLAIM).fetchone(), ("",))
+            with fencedlock.claim(CLAIM):
+                self.assertEqual(database.execute(READ_CLAIM).fetchone(), (CLAIM,))
+
     def test_looking_for_a_guard_takes_no_snapshot(self) -> None:
         with psycopg.connect(f"postgresql://{ADDRESS}", cursor_factory=fencedlock.psycopg.Cursor) as database:
             for epoch, mode in enumerate([nullcontext, nullcontext, database.pipeline], 1):
