@@ -84,9 +84,9 @@ export class Connection {
     return this.status !== undefined && this.status !== IDLE;
   }
 
-  /** True if a take may have to wait for this connection's transaction, or would with fencing on. */
+  /** True if a take may have to wait for this connection's transaction, or would with fencing on. A connection that has ended keeps its last status. */
   mayLockKeyOf(scope: Scope): boolean {
-    return this.hasOpenTransaction && (scope.claim ? this.transaction.hasUsed(scope.claim) : this.unfencedWrites.has(scope));
+    return inTransaction.has(this) && (scope.claim ? this.transaction.hasUsed(scope.claim) : this.unfencedWrites.has(scope));
   }
 
   /** Call it for each query, also with fencing off. A read counts too, because a function may write. */

@@ -1,5 +1,6 @@
 // The connections of @prisma/adapter-pg. Start from `prismaPool`.
 
+import { processWide } from "./claims";
 import type { Client } from "./driver";
 import { install } from "./instrument";
 import { type PgPool, pgPool, type Pool } from "./pools";
@@ -8,7 +9,12 @@ import { type PgPool, pgPool, type Pool } from "./pools";
 export interface PrismaAdapter {
   adapterName: string;
   externalPool?: PgPool | null;
-  connect(): Promise<{ underlyingDriver(): PgPool; startTransaction(isolationLevel?: string): Promise<Transaction> }>;
+  connect(): Promise<ConnectedAdapter>;
+}
+
+interface ConnectedAdapter {
+  underlyingDriver(): PgPool;
+  startTransaction: (this: ConnectedAdapter, isolationLevel?: string) => Promise<Transaction>;
 }
 
 interface Transaction {
@@ -17,14 +23,16 @@ interface Transaction {
   rollback(): Promise<void>;
 }
 
+const prototypes = processWide("prisma-adapters", new WeakSet<ConnectedAdapter>());
+
 /** The client does not expose the pool that it creates, so this watches the adapter. If it has connected before, all calls use spare connections. */
 export function prismaPool(adapter: PrismaAdapter): Pool<Client> {
+  instrumentTransactions(adapter).catch(() => {});
+
   let current: PgPool | undefined;
   const connect = adapter.connect.bind(adapter);
   adapter.connect = async () => {
     const connected = await connect();
-    const start = connected.startTransaction.bind(connected);
-    connected.startTransaction = (isolationLevel) => start(isolationLevel).then(releasingAfterFailedEnd);
     current = instrumented(connected.underlyingDriver());
     return connected;
   };
@@ -43,6 +51,19 @@ export function prismaPool(adapter: PrismaAdapter): Pool<Client> {
 function instrumented(pool: PgPool): PgPool {
   install({ Client: pool.Client, Pool: pool.constructor });
   return pool;
+}
+
+/** A client that has already connected does not expose its adapter, so this changes their class. The sample opens no connection. */
+async function instrumentTransactions(adapter: PrismaAdapter): Promise<void> {
+  const sample = await new (adapter.constructor as new (config: object) => PrismaAdapter)({}).connect();
+  const prototype = Object.getPrototypeOf(sample) as ConnectedAdapter;
+  if (prototypes.has(prototype)) return;
+  prototypes.add(prototype);
+
+  const { startTransaction } = prototype;
+  prototype.startTransaction = function (isolationLevel) {
+    return startTransaction.call(this, isolationLevel).then(releasingAfterFailedEnd);
+  };
 }
 
 /**

@@ -11,6 +11,7 @@ import { sharedTurn } from "./traffic.mjs";
 const connectionString = process.env.DATABASE_URL;
 const REPORT = "test/report";
 const REFUSED = { name: "FencingError", message: /pass the PrismaClient to fences\(\)/ };
+const TERMINATE = "select pg_terminate_backend(pg_backend_pid())";
 const free = () => () => {};
 
 let key, pool, other, prisma;
@@ -102,6 +103,46 @@ test("a client that has connected before fences() is fenced, and one on its own 
   const connect = context.mock.method(pg.Client.prototype, "connect");
   await hold(late, () => create("second", late));
   assert.equal(connect.mock.callCount(), 0);
+});
+
+test("an adapter that has connected before fences() releases a terminated transaction after its failed ROLLBACK", async (context) => {
+  const early = await prisma._engineConfig.adapter.connect();
+  context.after(() => early.dispose());
+  await hold(prisma, () => {});
+
+  // Prisma 6 makes these calls, and no further one if the ROLLBACK fails.
+  const transaction = await early.startTransaction();
+  const execute = (sql) => transaction.executeRaw({ sql, args: [], argTypes: [] });
+  await assert.rejects(execute(TERMINATE));
+  await execute("ROLLBACK").catch(() => {});
+
+  const borrowed = pool.totalCount - pool.idleCount;
+  await transaction.rollback();
+  assert.equal(borrowed, 0);
+});
+
+test("the next hold reports a transaction that was left open, but not one whose connection has ended", async (context) => {
+  process.env.FENCEDLOCK_STRICT = "true";
+  const client = new pg.Client(connectionString).on("error", () => {});
+  const ended = new Promise((resolve) => client.once("end", resolve));
+  context.after(() => {
+    delete process.env.FENCEDLOCK_STRICT;
+    return client.end();
+  });
+  await client.connect();
+  const beginAndWrite = () => client.query("begin").then(() => client.query("insert into items (run, note) values ($1, 'open')", [key]));
+
+  await hold(other, beginAndWrite);
+  await assert.rejects(hold(other, assert.fail), /an open transaction of this process/);
+  await client.query("rollback");
+
+  await hold(other, async () => {
+    await beginAndWrite();
+    await assert.rejects(client.query(TERMINATE));
+    await ended;
+    await assert.rejects(client.query("rollback"), /not queryable/);
+  });
+  assert.equal(await hold(other, () => "next"), "next");
 });
 
 test("a hold on another pool works beside Prisma, and with a query of the same shape", async () => {
