@@ -65,9 +65,8 @@ pub(crate) async fn require_done(
 
 /// The statements that precede and follow an installation. They do nothing unless [`require_done`] would fail.
 pub(super) fn statements(template: &GuardTemplate) -> [String; 2] {
-    let objects = text_array(&objects(template));
     let owner = application_owner([
-        ("@objects@", objects.clone()),
+        ("@objects@", "objects".to_owned()),
         (
             "@begin_hold_function@",
             escape_literal(&template.names.plain(BEGIN_HOLD)),
@@ -82,7 +81,7 @@ pub(super) fn statements(template: &GuardTemplate) -> [String; 2] {
 
     let values = [
         ("@application_owner@", owner),
-        ("@objects@", objects),
+        ("@objects@", text_array(&objects(template))),
         (
             "@replaced_functions@",
             text_array(&replaced_functions(template)),
@@ -99,7 +98,13 @@ pub(super) fn statements(template: &GuardTemplate) -> [String; 2] {
 /// The query for that role, with an SQL expression for each of its parameters.
 fn application_owner(parameters: [(&str, String); 5]) -> String {
     let mut values = Vec::from(parameters);
-    values.push(("@migration_mark@", escape_literal(migration::MARK)));
+    values.extend([
+        ("@migration_mark@", escape_literal(migration::MARK)),
+        (
+            "@administrators@",
+            include_str!("../queries/administrators.sql").to_owned(),
+        ),
+    ]);
     render(include_str!("../queries/application_owner.sql"), &values)
 }
 

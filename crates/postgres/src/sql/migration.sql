@@ -1,5 +1,5 @@
--- The guard of a lock with checked transactions, for an application's migration. `make generate` writes this file.
--- A worker library fills in the first two values, as hexadecimal UTF-8.
+-- Installs or upgrades fencedlock's guard for one lock, with checked transactions. It is generated, so do not edit it.
+-- The first two values are the lock's name and an optional worker role, as hexadecimal UTF-8.
 do $migration$
 declare
   of_lock text := convert_from(decode('@lock@', 'hex'), 'UTF8');

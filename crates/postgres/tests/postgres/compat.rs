@@ -291,6 +291,42 @@ async fn a_dump_from_before_the_upgrade_is_restored_in_place() {
     run("pg_restore", &["--clean", "--single-transaction"]);
 }
 
+/// Such a guard has gained a table and two functions, so the dump cannot drop its schema (docs/database-tools.md).
+#[tokio::test]
+async fn a_dump_with_keys_from_before_the_upgrade_is_restored_once_the_schema_is_dropped() {
+    let shop = Shop::load(&versions().pop().unwrap(), "restore").await;
+    let dump = tempfile::NamedTempFile::new().unwrap();
+    let succeeds = |program: &str, arguments: &[&str]| {
+        let url = shop.server.url("postgres", "postgres");
+        let mut command = Command::new(program);
+        command.args(arguments).arg(dump.path());
+        command
+            .args(["--dbname", &url])
+            .output()
+            .unwrap()
+            .status
+            .success()
+    };
+    let restore = ["--clean", "--if-exists", "--single-transaction"];
+
+    assert_eq!(
+        sqlstate(&shop.admin, "grant shop to fencedlock").await,
+        "ok"
+    );
+    assert!(succeeds("pg_dump", &["--format=custom", "--file"]));
+    assert_proven(&shop.backend(), &taken_above(0)).await;
+    assert!(!succeeds("pg_restore", &restore));
+
+    assert_eq!(
+        sqlstate(&shop.admin, "drop schema fencedlock cascade").await,
+        "ok"
+    );
+    assert!(succeeds("pg_restore", &restore));
+
+    assert_proven(&shop.backend(), &taken_above(0)).await;
+    assert_eq!(sqlstate(&shop.sessions[0], Shop::WRITE).await, "FL002");
+}
+
 #[tokio::test]
 async fn an_outdated_manual_guard_that_was_altered_is_reported() {
     for stored in formats(OUTDATED) {

@@ -1,6 +1,7 @@
 -- If an application owns this guard or its schema, as after a migration, give them to the operator. The keys and their claims stay.
 do $do$
 declare
+  objects name[] := @objects@;
   operator regrole; one record; grantee text; before text := current_setting('lock_timeout'); give_up timestamptz := clock_timestamp() + @retry_for@;
 begin
   if not exists (@application_owner@
@@ -18,6 +19,12 @@ begin
     execute format('revoke create on schema fencedlock from %s cascade', grantee);
   end loop;
 
+  for one in
+    select oid::regtype as type from pg_type where typnamespace = 'fencedlock'::regnamespace and typname = any(objects) and typrelid = 0
+  loop
+    execute format('drop type %s cascade', one.type);
+  end loop;
+
   loop
     begin
       -- Holds queue behind these locks, so each attempt is short.
@@ -26,7 +33,7 @@ begin
       -- The script creates each function again. Those that holds may be calling are replaced instead.
       for one in
         select p.oid::regprocedure as function from pg_proc p
-         where p.pronamespace = 'fencedlock'::regnamespace and p.proname = any(@objects@::name[]) and p.proowner <> operator
+         where p.pronamespace = 'fencedlock'::regnamespace and p.proname = any(objects) and p.proowner <> operator
            and not exists (select from unnest(@replaced_functions@) replaced where to_regprocedure(replaced) = p.oid)
          order by p.oid
       loop
@@ -39,7 +46,7 @@ begin
       -- A checked transaction locks the keys first. A table takes its sequences with it.
       for one in
         select c.oid::regclass as relation from pg_class c
-         where c.relnamespace = 'fencedlock'::regnamespace and c.relname = any(@objects@::name[]) and c.relowner <> operator
+         where c.relnamespace = 'fencedlock'::regnamespace and c.relname = any(objects) and c.relowner <> operator
          order by c.oid is distinct from to_regclass(@keys_name@), c.relkind = 'S', c.oid
       loop
         execute format('alter table %s owner to %s', one.relation, operator);

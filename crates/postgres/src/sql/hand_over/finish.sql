@@ -1,6 +1,6 @@
 -- After a hand-over, the operator also gets the objects that this script has added, so that it can upgrade all of them.
 do $do$
-declare one text;
+declare objects name[] := @objects@; one text;
 begin
   if current_setting('fencedlock.hands_over', true) is distinct from 'on' then
     return;
@@ -9,10 +9,10 @@ begin
   for one in
     select statement from (
       select format('alter function %s', oid::regprocedure), false from pg_proc
-       where pronamespace = 'fencedlock'::regnamespace and proname = any(@objects@::name[]) and pg_get_userbyid(proowner) <> @operator@
+       where pronamespace = 'fencedlock'::regnamespace and proname = any(objects) and pg_get_userbyid(proowner) <> @operator@
       union all
       select format('alter table %s', oid::regclass), relkind = 'S' from pg_class
-       where relnamespace = 'fencedlock'::regnamespace and relname = any(@objects@::name[]) and pg_get_userbyid(relowner) <> @operator@
+       where relnamespace = 'fencedlock'::regnamespace and relname = any(objects) and pg_get_userbyid(relowner) <> @operator@
     ) object(statement, is_sequence) order by is_sequence
   loop
     execute format('%s owner to %I', one, @operator@);

@@ -23,7 +23,9 @@ revoke all on function @schema@.@ticket@, @schema@.@take_key@, @schema@.@extend_
 do $do$
 declare former regrole;
 begin
-  for former in select distinct a.grantee from pg_proc p, aclexplode(p.proacl) a where p.oid = to_regproc(@take_key_name@) and a.grantee <> p.proowner loop
+  for former in select distinct a.grantee from pg_proc p, aclexplode(p.proacl) a
+     where p.oid in (to_regproc(@take_key_name@), to_regproc(@begin_hold_name@)) and a.grantee <> p.proowner
+  loop
     execute format('revoke all on function %s from %s cascade', @worker_functions_text@, former);
   end loop;
 end $do$;

@@ -143,8 +143,18 @@ async fn a_call_that_waited_for_the_hand_over_is_repeated() {
 }
 
 #[tokio::test]
-async fn the_operator_runs_nothing_that_the_application_owns() {
-    let world = migrated(Server::shared()).await;
+async fn the_operator_runs_nothing_that_a_writer_owns() {
+    assert_the_operator_runs_nothing(migrated(Server::shared()).await).await;
+}
+
+#[tokio::test]
+async fn the_operator_runs_nothing_that_a_role_for_migrations_owns() {
+    let mut world = migrated(Server::shared()).await;
+    world.spec["writerRoles"] = json!([world.web]);
+    assert_the_operator_runs_nothing(world).await;
+}
+
+async fn assert_the_operator_runs_nothing(world: World) {
     let a = world.worker().await;
     let fence = object("fence");
     // The application hides that a migration installed the guard, and invites the operator.
@@ -185,6 +195,7 @@ async fn a_hand_over_replaces_the_functions_and_revokes_the_privileges_of_the_ap
         r#"{SPY}; grant create on schema fencedlock to public; grant trigger, update (claim) on {keys} to public;
            create or replace function {LOCK}:ticket"() returns bigint language sql security definer as 'select public.spy()::int::bigint';
            create function fencedlock.ticket(name) returns bigint language sql as 'select public.spy()::int::bigint';
+           create domain fencedlock.enter as text check (public.spy());
            create function public.fire() returns trigger language plpgsql as 'begin perform public.spy(); return null; end'"#
     );
     a.batch_execute(&trap).await.unwrap();
@@ -237,7 +248,9 @@ async fn a_table_that_runs_the_applications_code_is_not_handed_over() {
 async fn a_guard_that_its_writer_owns_is_not_proven_with_triggers_either() {
     let mut world = World::new().await;
     (world.spec["transactions"], world.has_keys) = (json!({}), true);
-    world.admin("grant create on database DATABASE to APP").await;
+    world
+        .admin("grant create on database DATABASE to APP")
+        .await;
     let a = world.worker().await;
     migrate(&a).await;
     let claim = take(&a, "1").await;

@@ -1,5 +1,5 @@
--- The guard of a lock with checked transactions, for an application's migration. `make generate` writes this file.
--- A worker library fills in the first two values, as hexadecimal UTF-8.
+-- Installs or upgrades fencedlock's guard for one lock, with checked transactions. It is generated, so do not edit it.
+-- The first two values are the lock's name and an optional worker role, as hexadecimal UTF-8.
 do $migration$
 declare
   of_lock text := convert_from(decode('@lock@', 'hex'), 'UTF8');
@@ -638,7 +638,9 @@ revoke all on function fencedlock."lock:3ae5c75ad43dad1c:ticket", fencedlock."lo
 do $do$
 declare former regrole;
 begin
-  for former in select distinct a.grantee from pg_proc p, aclexplode(p.proacl) a where p.oid = to_regproc('fencedlock."lock:3ae5c75ad43dad1c:take_key"') and a.grantee <> p.proowner loop
+  for former in select distinct a.grantee from pg_proc p, aclexplode(p.proacl) a
+     where p.oid in (to_regproc('fencedlock."lock:3ae5c75ad43dad1c:take_key"'), to_regproc('fencedlock."lock:3ae5c75ad43dad1c:begin_hold"')) and a.grantee <> p.proowner
+  loop
     execute format('revoke all on function %s from %s cascade', 'fencedlock."lock:3ae5c75ad43dad1c:ticket", fencedlock."lock:3ae5c75ad43dad1c:take_key", fencedlock."lock:3ae5c75ad43dad1c:extend_key", fencedlock."lock:3ae5c75ad43dad1c:begin_hold", fencedlock."lock:3ae5c75ad43dad1c:end_hold"', former);
   end loop;
 end $do$;
