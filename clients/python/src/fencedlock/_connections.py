@@ -14,11 +14,11 @@ import weakref
 from collections import deque
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from concurrent import futures
-from contextlib import AsyncExitStack, closing, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, AsyncExitStack, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from . import _coroutines, _transactions
+from . import _coroutines, _transactions, _watchdog
 from ._coroutines import finish, resolve
 from ._errors import FencingError
 
@@ -49,6 +49,10 @@ Query = Callable[[str, Sequence[object] | None, Limit], Any]
 
 class NoConnection(Exception):
     """A call has passed its limit. The argument is the setting for a separate address."""
+
+
+class _WasClosed(Exception):
+    """The server has closed a connection while it was idle, so the call needs another."""
 
 
 @dataclass(frozen=True)
@@ -105,16 +109,9 @@ class _Call:
             if self.connection is not None:
                 self.driver.interrupt(self.connection)
 
-    @contextmanager
-    def abandoned_after(self, limit: Limit) -> Iterator[None]:
+    def abandoned_after(self, limit: Limit) -> AbstractContextManager[None]:
         """Limits a call on the caller's thread, once it has its connection."""
-        timer = threading.Timer(limit.seconds, self.abandon)
-        timer.daemon = True
-        timer.start()
-        try:
-            yield
-        finally:
-            timer.cancel()
+        return _watchdog.interrupting_after(limit.seconds, self.abandon)
 
 
 def query_on(driver: Driver, connection: Any, statement: str, parameters: Sequence[object] | None, limit: Limit, discard: Callable[[], object]) -> Any:
@@ -154,7 +151,14 @@ class Connections:
         call = _Call(self._driver, statement, parameters)
         if self._driver.is_async:
             return self._in_task(call, limit)
-        work = self._run(call, self._spares_of(None), _transactions.may_be_open())
+
+        spares, is_in_transaction = self._spares_of(None), _transactions.may_be_open()
+        if limit in (Limit.ANSWER, Limit.SLOW_ANSWER):
+            with self._idle_at_once(spares, is_in_transaction) as connection, suppress(_WasClosed):
+                if connection is not None:
+                    return self._on_this_thread(call, connection, spares, limit)
+
+        work = self._run(call, spares, is_in_transaction)
         # A lent connection may belong to the caller's thread.
         if limit is Limit.SLOW_ANSWER and self._borrows:
             with call.abandoned_after(limit):
@@ -165,8 +169,36 @@ class Connections:
         """A later call opens a new connection."""
         _close_all(self._driver, self._spares)
 
+    @contextmanager
+    def _idle_at_once(self, spares: _Spares, is_in_transaction: bool) -> Iterator[Any]:
+        """An idle connection, or None if the call would have to wait or connect."""
+        if is_in_transaction or not self._size:
+            yield self._take_idle(spares)
+        elif spares.slots.acquire(blocking=False):
+            try:
+                yield self._take_idle(spares)
+            finally:
+                spares.slots.release()
+        else:
+            yield None
+
+    def _on_this_thread(self, call: _Call, connection: Any, spares: _Spares, limit: Limit) -> Any:
+        try:
+            with call.abandoned_after(limit):
+                value = finish(self._run_and_keep(call, connection, spares))
+        except Exception as error:
+            if call.is_abandoned:
+                raise NoConnection(self._setting) from None
+            if self._driver.is_broken(connection, error):
+                raise _WasClosed from error
+            raise
+
+        if value is None and call.is_abandoned:
+            raise NoConnection(self._setting)
+        return value
+
     def _in_thread(self, call: _Call, work: Coroutine[Any, Any, Any], limit: Limit) -> Any:
-        """The drivers cannot put a time limit on connecting and on a statement."""
+        """The drivers cannot put a time limit on connecting."""
         result: futures.Future[Any] = futures.Future()
 
         def run() -> None:
