@@ -699,7 +699,7 @@ fn node_set_up_and_hold(source: &SourceLock, database: DatabaseType) -> (Line, L
     match (database, node_driver(source)) {
         (_, Some(PRISMA)) => (
             (
-                "Once, directly after new PrismaClient({ adapter }). It fences that client, so no write has to change",
+                "Once, at the top of the module that has the hold. It fences that client, so no write has to change",
                 "const fences = fencedlock.fences(prisma);",
             ),
             HOLD,
