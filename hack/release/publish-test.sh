@@ -293,11 +293,11 @@ use_ruby() {
 # Go has no package, so this takes the module's folder alone.
 use_go() {
   git -C "$work/checkout" archive --prefix=library/ HEAD:clients/go | tar --extract
-  echo 'package main; import ("context"; f "fencedlock.dev/clients/go"); func main() { println(f.Claims(f.WithClaim(context.Background(), "a claim"))) }' > main.go
+  echo 'package main; import ("context"; f "fencedlock.dev/clients/go"); func main() { println(f.Claims(f.WithClaim(context.Background(), "a/b=1@claim"))) }' > main.go
   quiet_go mod init example && quiet_go mod edit -replace fencedlock.dev/clients/go=./library && quiet_go mod tidy && quiet_go run .
 }
 elsewhere() { cd "$(mktemp -d -p "$work")" && "$@"; }
-expect 0 'a claim$' elsewhere use_go
+expect 0 'a/b=1@claim$' elsewhere use_go
 node_readme() { tar --extract --to-stdout --file "$dist/fencedlock-$version-node.tgz" package/README.md; }
 expect 0 "\($HOMEPAGE/blob/v$version/docs/application.md\)" node_readme
 is "the relative links in a packaged README" "" "$(node_readme | grep -F '](../')"
