@@ -7,7 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use fencedlock::postgres::{Fence, FenceError, Lock, LockError};
+use fencedlock::postgres::{self, Fence, FenceError, Lock, LockError};
 use fencedlock_core::api::{Fenced, Verdict};
 use fencedlock_lab::Lab;
 use fencedlock_test_servers::{
@@ -28,6 +28,8 @@ use crate::{
 };
 
 const JOB: &str = "shop/management/commands/bill.py";
+const JOB_WITH_LOCK: &str =
+    "import psycopg\nimport redis\nwith redis.Redis().lock('bill'):\n    pass\n";
 
 /// A server whose only application has the role `shop`, which owns the database `shop`.
 async fn shop_server(name: &str) -> Server {
@@ -51,8 +53,8 @@ fn guide(lab: &Lab, names: &[(&str, &str)]) -> Guide {
     )
 }
 
-/// Runs the guide's `init` on the line that the audit prints, and the first two steps that follow. Returns the third.
-fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String {
+/// Runs the guide's `init` on the line that the audit prints.
+fn generate_files(shell: &Shell<'_>, lab: &Lab, flags: &str) -> Guide {
     let pod = json!({"containers": [{"name": "shop", "image": "shop"}]});
     let labels = json!({"app": "shop"});
     let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "shop"},
@@ -69,7 +71,12 @@ fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String
     let source = printed.split_whitespace().next().unwrap();
     let guide = guide(lab, &[("shop/billing.py:21", source)]);
     shell.run(&format!("{} {flags}", guide.init(lab)));
-    guide.assert_shows(&shell.steps::<3>());
+    guide
+}
+
+/// Generates the files, and runs the first two steps that follow. Returns the third.
+fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String {
+    generate_files(shell, lab, flags).assert_shows(&shell.steps::<3>());
     let [database, apply, status] = shell.steps();
     shell.run(&database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port)));
     shell.run(&apply);
@@ -277,6 +284,60 @@ async fn with_jobs(lab: &Lab, mut replica: Client, key: &str, change: impl Futur
     });
 }
 
+/// Follows the guide in its own order: the application has its guard and its holds before there is an operator.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_operator_adopts_the_guard_of_a_migration_without_a_failed_job() {
+    let lab = Lab::new().await;
+    let server = shop_server("migration").await;
+    let login = async || connect(&server.url("shop", "shop")).await;
+    let mut worker = login().await;
+    worker
+        .batch_execute("create table invoices (id serial)")
+        .await
+        .unwrap();
+
+    let name = format!("{}/shop", lab.namespace);
+    postgres::install(&worker, &name, None).await.unwrap();
+    let former = hold(&mut worker, &lab, "long").await.unwrap();
+    let owner = hold(&mut worker, &lab, "long").await.unwrap();
+
+    let _operator = lab.operator_with_short_timers().await;
+    let mut shell = Shell::new(&lab);
+    shell.variables = vec![("FENCEDLOCK_DATABASE_URL", server.url("postgres", "shop"))];
+    fs::write(shell.path("job.py"), JOB_WITH_LOCK).unwrap();
+    let [_, database, hand_over, declare] =
+        generate_files(&shell, &lab, "").blocks("4. Let the operator prove it");
+    shell.run(&database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port)));
+    let (apply, status) = declare.split_once("fencedlock status").unwrap();
+
+    with_jobs(&lab, login().await, "short", async {
+        run_beside_jobs(&shell, &hand_over).await;
+        run_beside_jobs(&shell, apply).await;
+        until_verdict(&lab, Verdict::RiskAccepted, Fenced::Partly).await;
+    })
+    .await;
+
+    let printed = shell.run(&format!("fencedlock status{status}"));
+    assert!(printed.contains("RiskAccepted"), "{printed}");
+    postgres::install(&worker, &name, None).await.unwrap();
+    write(&mut worker, &owner).await.unwrap();
+    let refusal = write(&mut worker, &former).await;
+    assert!(
+        matches!(refusal, Err(FenceError::LostOwnership { .. })),
+        "{refusal:?}"
+    );
+}
+
+/// Runs a script in another thread, so that the jobs continue meanwhile.
+async fn run_beside_jobs(shell: &Shell<'_>, script: &str) {
+    let mut command = shell.command(script);
+    let output = tokio::task::spawn_blocking(move || command.output())
+        .await
+        .unwrap()
+        .unwrap();
+    assert!(output.status.success(), "{script}\n{output:?}");
+}
+
 /// Runs the commands of docs/shared-tables.md, "Give the workers a role of their own", as they are printed.
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
@@ -296,11 +357,7 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
         ("FENCEDLOCK_DATABASE_URL", admin_url.clone()),
         ("ADMIN_URL", admin_url.clone()),
     ];
-    fs::write(
-        shell.path("job.py"),
-        "import psycopg\nimport redis\nwith redis.Redis().lock('bill'):\n    pass\n",
-    )
-    .unwrap();
+    fs::write(shell.path("job.py"), JOB_WITH_LOCK).unwrap();
     prepare(&shell, &lab, &server, "--triggers");
 
     let page = include_str!("../../docs/shared-tables.md");
@@ -314,15 +371,7 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
         .map(|block| block.split_once("```").unwrap().0);
     let blocks = blocks.map(|block| block.replace("-n shop", &format!("-n {}", lab.namespace)));
     let [create_role, add_role, remove_role] = blocks.collect::<Vec<_>>().try_into().unwrap();
-    // The commands run in another thread, so that the jobs continue meanwhile.
-    let run = async |script: &str| {
-        let mut command = shell.command(script);
-        let output = tokio::task::spawn_blocking(move || command.output())
-            .await
-            .unwrap()
-            .unwrap();
-        assert!(output.status.success(), "{script}\n{output:?}");
-    };
+    let run = async |script: &str| run_beside_jobs(&shell, script).await;
 
     let mut old = login("shop").await;
     with_jobs(&lab, login("shop").await, "old", async {
