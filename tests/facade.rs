@@ -54,7 +54,7 @@ impl OrderedLock for LockWithToken {
     async fn release(&mut self) {}
 }
 
-/// docs/libraries.md, and the steps that `fencedlock init` prints.
+/// crates/client/README.md, and the steps that `fencedlock init` prints.
 async fn fence_transactions(db: &mut tokio_postgres::Client) -> Result<(), FenceError> {
     let _loss = lose_ownership("prod/report", Some("42"));
     let _: Option<Fence> = Fence::from_env();
