@@ -15,7 +15,8 @@ use fencedlock_core::{
 
 use super::{
     context::Context,
-    holds,
+    holds::{CLEAN_END, TABLE},
+    installed::unless_missing,
     template::{ROLE, SCHEMA},
 };
 use crate::connection::{
@@ -142,7 +143,7 @@ async fn terminate_unless_ended(
     session: &mut Session,
     blocker: &Blocker,
 ) -> Result<()> {
-    if holds::lock_end(session, blocker.slot).await? {
+    if lock_end(session, blocker.slot).await? {
         return Ok(());
     }
     terminate(context, session, std::slice::from_ref(blocker)).await
@@ -378,4 +379,14 @@ async fn await_gone(session: &mut Session, query: &str, column: usize) -> Result
         remaining = Some(listed);
         tokio::time::sleep(POLL_INTERVAL / 10).await;
     }
+}
+
+/// Whether the hold of a key has ended cleanly. It begins a transaction that keeps the hold from ending until the caller
+/// has rolled it back. The guard of an earlier release has no marks.
+async fn lock_end(session: &mut Session, slot: u64) -> Result<bool> {
+    let sql = format!(
+        "start transaction; insert into {SCHEMA}.{TABLE} (id) values ({slot}) on duplicate key update id = id; select \
+         1 from {CLEAN_END} and k.id = {slot}"
+    );
+    Ok(!unless_missing(session.query(&sql).await)?.is_empty())
 }

@@ -2,11 +2,7 @@
 
 use std::time::Duration;
 
-use super::{
-    installed::unless_missing,
-    text::{SCHEMA, fill},
-};
-use crate::connection::{error::Result, session::Session};
+use super::text::fill;
 
 /// It has a key's last claim whose hold has ended, under the ID of the key's fence.
 pub(crate) const TABLE: &str = "ended_holds";
@@ -20,7 +16,7 @@ const NEED: &str = r#"if(locate('"admitsUnclaimed":true', g.record) > 0, 'option
 /// The condition that a waiting lock, which has passed without a ticket of its own, would replace a running hold.
 const HAS_OWNER: &str = "needs_free_key and not (replaced <=> ended_claim)";
 /// The keys `k` whose present hold has ended cleanly, as a table with a WHERE clause.
-const CLEAN_END: &str = "fencedlock.key_fences k join fencedlock.ended_holds e on e.id = k.id and e.claim = k.claim \
+pub(super) const CLEAN_END: &str = "fencedlock.key_fences k join fencedlock.ended_holds e on e.id = k.id and e.claim = k.claim \
                          where e.is_clean";
 
 /// Adds the take and its parts to the other values of the procedures' templates.
@@ -44,14 +40,4 @@ pub(super) fn add_values(values: &mut Vec<(&'static str, String)>) {
     ]
     .map(|(placeholder, sql)| (placeholder, fill(sql, values)));
     values.extend(parts);
-}
-
-/// Whether the hold of a key has ended cleanly. It begins a transaction that keeps the hold from ending until the caller
-/// has rolled it back. The guard of an earlier release has no marks.
-pub(super) async fn lock_end(session: &mut Session, slot: u64) -> Result<bool> {
-    let sql = format!(
-        "start transaction; insert into {SCHEMA}.{TABLE} (id) values ({slot}) on duplicate key update id = id; select \
-         1 from {CLEAN_END} and k.id = {slot}"
-    );
-    Ok(!unless_missing(session.query(&sql).await)?.is_empty())
 }
