@@ -10,8 +10,7 @@ use super::{
     check_protocol::SHARED_FUNCTIONS,
     layout, migration,
     names::{BEGIN_HOLD, END_HOLD, ENTER, KEY_FUNCTIONS, SCHEMA, SWEEP, TAKE_KEY},
-    script::RETRY_FOR,
-    template::{GuardTemplate, interval},
+    template::{GuardTemplate, RETRY_FOR, interval},
 };
 use crate::Session;
 

@@ -11,8 +11,7 @@ use super::{
     checked,
     layout::{Checks, Layout},
     names::{KEY_FUNCTIONS, ObjectNames},
-    script::RETRY_FOR,
-    template::{Epochs, GuardTemplate},
+    template::{Epochs, GuardTemplate, RETRY_FOR},
 };
 
 /// The text by which the catalogue shows that a migration has installed a guard. It is in `begin_hold`.

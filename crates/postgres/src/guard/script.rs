@@ -1,8 +1,6 @@
 //! Generates the SQL that an administrator applies: the equivalent of an installation, for when the operator's
 //! role lacks the privileges, and a role for the workers.
 
-use std::time::Duration;
-
 use fencedlock_core::{
     api::GuardMode,
     util::{digest::sha256, sql::render},
@@ -17,11 +15,8 @@ use super::{
         SWEEP, TERMINATED,
     },
     tables::BEFORE_EVERY_STATEMENT,
-    template::{Epochs, GuardTemplate},
+    template::{Epochs, GuardTemplate, RETRY_FOR},
 };
-
-/// How long the script retries to lock the tables. Nothing runs it again automatically.
-pub(super) const RETRY_FOR: Duration = Duration::from_secs(75);
 
 /// Returns an idempotent script that installs the guard, and gives it to the operator if an application owns it. It
 /// begins with `precondition`, which may raise an error.

@@ -25,6 +25,9 @@ use super::{
 /// The number of checked claims that one call of `sweep` deletes at most.
 pub(super) const CHECKED_SWEEP_BATCH: i32 = 128;
 
+/// How long a script retries to get its locks. Nothing runs it again automatically.
+pub(super) const RETRY_FOR: Duration = Duration::from_secs(75);
+
 /// The source of a guard's epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Epochs {
