@@ -72,7 +72,7 @@ check: ## run formatting, clippy, the unit tests and one part's server tests: PA
 test: ## test the user's main path and every guard, and print a table of results
 	@hack/test/run-suites.sh $(GROUP_main)
 
-generate: ## regenerate the CRDs, the reference pages, the chart's README and the demo's manifests
+generate: ## regenerate the CRDs, the reference pages, the libraries' guard, the chart's README and the demo's manifests
 	$(BUILD)
 	$(TARGET_DIR)/debug/fencedlock crds --write crds
 	$(TARGET_DIR)/debug/fencedlock crds --write charts/fencedlock/files/crds
