@@ -257,6 +257,8 @@ mod tests {
         let codes: BTreeSet<_> = pattern
             .captures_iter(&sql)
             .map(|found| found.extract::<1>().1[0])
+            // The take raises and catches this one itself.
+            .filter(|code| *code != "FL000")
             .collect();
         assert!(
             codes.contains("FL001") && codes.contains("30001"),
