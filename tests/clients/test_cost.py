@@ -6,7 +6,7 @@ import costs
 import pytest
 from conftest import scenarios_database
 from servers import Postgres, boundary
-from session import EVERY_SERVER, IMPATIENT, LOCK_ENTER, REPORT, WORKER_OF, MySqlRun, Run, Session
+from session import EVERY_SERVER, IMPATIENT, LOCK_ENTER, REPORT, WORKER_OF, MySqlRun, Run, Session, newer
 from test_checked import ON_MYSQL, assert_a_take_waits_for_the_commit, notes
 from test_protocol import encode
 from test_scenarios import Connect, hold
@@ -124,6 +124,7 @@ class TestOnMySql:
     def access(self, request: pytest.FixtureRequest) -> str:
         return request.param
 
+    @newer("send more statements")
     @pytest.mark.core
     def test_the_statements_of_a_short_hold(self, worker_port: Callable[[str], int], run: MySqlRun, access: str) -> None:
         statements = costs.statements_of_short_hold(worker_port(WORKER_OF[access]), access, run)
