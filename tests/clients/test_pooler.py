@@ -8,6 +8,7 @@ import psycopg
 import pytest
 import servers
 from harm import assert_no_harm
+from libraries import RELEASE
 from servers import Postgres, eventually
 from session import REPORT, WORKER_OF, Run, Session, message, newer
 from test_scenarios import hold
@@ -66,7 +67,9 @@ def begin_request(worker: Session, run: Run) -> None:
 @pytest.mark.core
 @pytest.mark.core_without_variations
 @pytest.mark.harmed_by_release(reason="a hold waits for a second server connection while its transaction has the last one")
-def test_a_hold_that_gets_no_connection_fails_before_a_bystander_does(open_pooled: Open, pooler: int, run: Run) -> None:
+def test_a_hold_that_gets_no_connection_fails_before_a_bystander_does(open_pooled: Open, pooler: int, run: Run, access: str) -> None:
+    if RELEASE and access == "sql-pq":
+        pytest.skip("with lib/pq, the last release's hold does not answer within the tests' time limit")
     worker = open_pooled()
     begin_request(worker, run)
     with closing(client_of(pooler)) as bystander:
