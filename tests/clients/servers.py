@@ -232,7 +232,7 @@ class MySql:
 @functools.cache
 def procedures() -> list[str]:
     """Their definitions, from the name on. `guard print` leaves them to the operator, so they come from a guard for tests on a server of its own."""
-    names = ["ticket", "take_key", "take_checked", "begin_hold", "end_hold", "extend_key", "enter", "claim_state"]
+    names = ["ticket", "take_key", "take_checked", "begin_hold", "end_hold", "extend_key", "enter", "begin_checked", "commit_checked", "claim_state"]
     with tempfile.TemporaryDirectory(prefix="fencedlock-procedures-") as directory, mysql(Path(directory)) as server:
         server.install_for_tests("test/procedures")
         return [server.query(f"show create procedure fencedlock.{name}")[0][2].partition(" PROCEDURE ")[2] for name in names]

@@ -10,7 +10,7 @@ import pytest
 import test_scenarios as shared
 from libraries import RELEASE, Libraries
 from servers import MySql, eventually
-from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session, message
+from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session, message, newer
 from test_scenarios import Connect, hold
 
 each_language = pytest.mark.parametrize("access", MYSQL_MAIN)
@@ -170,6 +170,46 @@ def test_an_interrupted_statement_leaves_no_claim(connect: Connect, run: MySqlRu
         assert worker.answer()[0] == "error"
     worker.ok("other", f"call add_item('{run.key}', 'web')")
     assert run.rows() == [("web", "")]
+
+
+def assert_the_next_user_commits_without_a_claim(worker: Session, run: MySqlRun) -> None:
+    """The pool has one connection. The row would stay invisible in a transaction that was left open there."""
+    before = run.rows()
+    worker.ok("other", run.insert("web"))
+    assert run.rows() == [*before, ("web", "")]
+
+
+@newer("do not call begin_checked")
+@pytest.mark.core
+@pytest.mark.parametrize("guard", ["checked"])
+def test_a_statement_in_autocommit_mode_fails_on_an_outdated_guard(connect: Connect, run: MySqlRun) -> None:
+    worker = connect(single=True)
+    claim = hold(worker, run)
+    with run.without_routines("begin_checked", "commit_checked"):
+        for _ in range(2):
+            worker.expect("error", "exec", run.insert("unchecked"))
+        assert run.rows() == []
+        assert_the_next_user_commits_without_a_claim(worker, run)
+
+    worker.ok("exec", run.insert("checked"))
+    assert run.rows() == [("web", ""), ("checked", claim)]
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("guard", ["checked"])
+def test_a_statement_in_autocommit_mode_leaves_nothing_on_its_connection(connect: Connect, run: MySqlRun) -> None:
+    worker = connect(single=True)
+    claim = hold(worker, run)
+    worker.ok("exec", run.insert("held"))
+    assert_the_next_user_commits_without_a_claim(worker, run)
+
+    assert run.FAILURE_MESSAGE in worker.expect("error", "exec", run.FAILURE)
+    assert_the_next_user_commits_without_a_claim(worker, run)
+
+    run.take()
+    worker.lost("exec", run.insert("stale"))
+    assert_the_next_user_commits_without_a_claim(worker, run)
+    assert run.rows() == [("held", claim), *[("web", "")] * 3]
 
 
 def read_counter(worker: Session, run: MySqlRun) -> int:

@@ -1,6 +1,7 @@
 """A hold never stalls the other clients of a PgBouncer whose server connections are all in use."""
 
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from pathlib import Path
 
@@ -143,3 +144,30 @@ def test_the_time_limit_spares_a_take_that_waits_for_a_former_owner(worker: Sess
         eventually("the take to wait", lambda: run.database.execute(waiting).rowcount)
     outcome, claim = worker.answer()
     assert outcome == "ok" and run.is_current(claim), claim
+
+
+def answer_slowly(worker: Session, run: Run, table: str, *command: str) -> str:
+    """Runs a command while the guards' tables of this kind accept no write for longer than the time limit, as on a slow server."""
+    tables = "select string_agg(oid::regclass::text, ', ') from pg_class where relnamespace = 'fencedlock'::regnamespace and relkind = 'r' and relname ~ %s"
+    waiting = f"select from pg_stat_activity where %s = any(pg_blocking_pids(pid)) and query_start < clock_timestamp() - interval '{LONG_SECONDS} s'"
+    with ThreadPoolExecutor(1) as thread, run.connect("postgres") as blocker, blocker.transaction():
+        blocker.execute(f"lock table {blocker.execute(tables, [f'{table}$']).fetchone()[0]} in share mode")
+        answer = thread.submit(worker.ok, *command)
+        eventually("the call to wait", lambda: answer.done() or run.database.execute(waiting, [blocker.info.backend_pid]).rowcount)
+        assert not answer.done(), f"{command[0]} did not wait for the server: {answer.exception()}"
+    return answer.result()
+
+
+@newer("record no end of a hold")
+@pytest.mark.parametrize("is_warm", [pytest.param(False, marks=pytest.mark.everywhere), True], ids=["first hold", "later hold"])
+def test_the_time_limit_spares_a_direct_connection_to_a_slow_server(worker: Session, run: Run, is_warm: bool) -> None:
+    if is_warm:
+        hold(worker, run)
+        worker.ok("end")
+
+    begin_request(worker, run)
+    claim = answer_slowly(worker, run, "keys", "hold", "redis", REPORT, run.key)
+    worker.ok("exec", run.insert("held"))
+    answer_slowly(worker, run, "ended", "end")
+    worker.ok("commit")
+    assert (run.rows(), run.is_locked()) == ([("request", ""), ("held", claim)], False)

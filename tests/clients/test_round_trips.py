@@ -9,8 +9,8 @@ from session import EVERY_SERVER, MYSQL_LANGUAGES, WORKER_OF, Run, newer
 
 # A ticket, the take, one `enter` and the end. A statement in autocommit mode travels with its `enter`.
 ON_POSTGRES = AddedCost(4, 4, 4, each_autocommit_write=0, each_autocommit_read=0, new_connections=0)
-# The claim is also cleared afterwards, and a statement in autocommit mode gets a transaction.
-ON_MYSQL = AddedCost(6, 6, 6, each_autocommit_write=4, each_autocommit_read=4, new_connections=0)
+# The claim is also cleared afterwards, and a statement in autocommit mode runs between `begin_checked` and a commit.
+ON_MYSQL = AddedCost(6, 6, 6, each_autocommit_write=2, each_autocommit_read=2, new_connections=0)
 # The integrations with other limits than their server's.
 LIMITS = {
     # asyncpg sends Sync after each prepared statement, so `enter` and COMMIT each need a round trip.
