@@ -7,11 +7,11 @@ client a server connection of its own. After each CALL on one that is not pinned
 import re
 import select
 import socket
-import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, field
-from socketserver import BaseRequestHandler, ThreadingTCPServer
+
+from relay import relay_port
 
 COM_QUERY, OK = b"\x03", 0
 # The capabilities that would hide the text of a statement: compression, TLS and query attributes.
@@ -75,20 +75,5 @@ def relay(client: socket.socket, server: socket.socket, report: Multiplexer) -> 
 @contextmanager
 def multiplexer(server_port: int) -> Iterator[Multiplexer]:
     report = Multiplexer()
-
-    class Handler(BaseRequestHandler):
-        def handle(self) -> None:
-            with socket.create_connection(("127.0.0.1", server_port)) as server, suppress(ConnectionError):
-                for peer in (self.request, server):
-                    peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                relay(self.request, server, report)
-
-    with ThreadingTCPServer(("127.0.0.1", 0), Handler) as listener:
-        # A worker's pool may outlive the test.
-        listener.daemon_threads = True
-        threading.Thread(target=listener.serve_forever, args=[0.05]).start()
-        report.port = listener.server_address[1]
-        try:
-            yield report
-        finally:
-            listener.shutdown()
+    with relay_port(server_port, lambda client, server: relay(client, server, report)) as report.port:
+        yield report

@@ -1,9 +1,9 @@
-"""A relay on the loopback address that counts the connections to a server, and their round trips."""
+"""Relays on the loopback address, and one that counts the connections to a server, and their round trips."""
 
 import select
 import socket
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 
@@ -32,22 +32,28 @@ class Relay:
 
 
 @contextmanager
-def counting_relay(server_port: int) -> Iterator[Relay]:
-    relay = Relay()
+def relay_port(server_port: int, serve: Callable[[socket.socket, socket.socket], None]) -> Iterator[int]:
+    """Yields a port. `serve` gets each of its clients with a new connection to the server, in a thread of their own."""
 
     class Handler(BaseRequestHandler):
         def handle(self) -> None:
             with socket.create_connection(("127.0.0.1", server_port)) as server, suppress(ConnectionError):
                 for peer in (self.request, server):
                     peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                relay.serve(self.request, server)
+                serve(self.request, server)
 
     with ThreadingTCPServer(("127.0.0.1", 0), Handler) as listener:
         # A worker's pool may outlive the test.
         listener.daemon_threads = True
         threading.Thread(target=listener.serve_forever, args=[0.05]).start()
-        relay.port = listener.server_address[1]
         try:
-            yield relay
+            yield listener.server_address[1]
         finally:
             listener.shutdown()
+
+
+@contextmanager
+def counting_relay(server_port: int) -> Iterator[Relay]:
+    relay = Relay()
+    with relay_port(server_port, relay.serve) as relay.port:
+        yield relay

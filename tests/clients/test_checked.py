@@ -9,24 +9,18 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
+import fixtures
 import pytest
 from libraries import RELEASE, Libraries
 from servers import eventually
-from session import EVERY_SERVER, MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, Run, Session, message, newer
+from session import MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, Run, Session, message, newer
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
 ON_MYSQL = [pytest.param(access, marks=pytest.mark.on_mysql) for access in MYSQL_LANGUAGES]
 
-
-@pytest.fixture(params=["checked"])
-def guard(request: pytest.FixtureRequest) -> str:
-    return request.param
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.each_of(["checked"])
+access = fixtures.every_server
 
 
 @pytest.fixture

@@ -3,27 +3,20 @@
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import fixtures
 import pytest
 from harm import assert_no_harm
 from libraries import RELEASE
 from remote_lock import FairLock, ScriptedLock
 from servers import eventually
-from session import EVERY_SERVER, LANGUAGES, REPORT, Run, Session, newer
+from session import LANGUAGES, REPORT, Run, Session, newer
 from test_scenarios import Connect, hold
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
+guard = fixtures.checked_guard
+access = fixtures.every_server
 
 SESSIONS, ROUNDS = 4, 5
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 class Counter:

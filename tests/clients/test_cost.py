@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 
 import costs
+import fixtures
 import pytest
 from conftest import scenarios_database
 from servers import Postgres, boundary
@@ -15,10 +16,7 @@ MAX_STATEMENTS = 16
 # The integrations that need more, each with its own limit. That limit also applies to the oldest version of its driver.
 MORE_STATEMENTS: dict[str, int] = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 37, "sqlalchemy-pymysql": 37, "sql-mysql": 18}
 
-
-@pytest.fixture(params=["checked"])
-def guard(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.each_of(["checked"])
 
 
 def write_in_transaction(worker: Session, statement: str) -> None:

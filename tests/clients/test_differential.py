@@ -11,14 +11,17 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
 
+import fixtures
 import pytest
 from libraries import RELEASE, Libraries
 from servers import eventually
-from session import EVERY_SERVER, PROTOCOL, REPORT, WORKER_OF, MySqlRun, Run, Session
+from session import PROTOCOL, REPORT, WORKER_OF, MySqlRun, Run, Session
 from test_protocol import encode
 from test_scenarios import Connect
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
+guard = fixtures.each_of(["checked", "triggers"])
+access = fixtures.without_starter
 
 
 @dataclass(frozen=True)
@@ -164,17 +167,6 @@ def points_of_loss(program: Program) -> range:
     end = end_of_last_hold(steps)
     start = max(index for index in range(end) if steps[index] == "hold")
     return range(start + 1, end + 1)
-
-
-@pytest.fixture(params=["checked", "triggers"])
-def guard(request: pytest.FixtureRequest) -> str:
-    return request.param
-
-
-# test_spring.py has the starter's programs. Its worker has JPA, which may have changes in any transaction that Spring does not manage.
-@pytest.fixture(params=[access for access in EVERY_SERVER if not str(access).startswith("boot")])
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 @pytest.fixture(autouse=True)

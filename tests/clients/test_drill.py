@@ -4,6 +4,7 @@ import os
 import shutil
 from pathlib import Path
 
+import fixtures
 import pytest
 import servers
 from drills import Drill, delete_key, jdbc_url, psql
@@ -12,10 +13,7 @@ from libraries import WORKERS, Libraries
 from session import Run
 from test_examples import PRICE, Django, copy_example
 
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
+guard = fixtures.checked_guard
 
 
 def django_drill(fenced: bool, directory: Path, libraries: Libraries, postgres: servers.Postgres, run: Run, redis_port: int) -> Drill:

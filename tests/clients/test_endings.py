@@ -3,26 +3,19 @@
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import fixtures
 import pytest
 from harm import assert_no_harm
 from libraries import RELEASE
 from remote_lock import EXPIRED, ScriptedLock
 from servers import eventually
-from session import EVERY_SERVER, IMPATIENT, LANGUAGES, MAIN, OBSERVED, REPORT, TESTED, WORKER_OF, Run, Session, message, newer
+from session import IMPATIENT, LANGUAGES, MAIN, OBSERVED, REPORT, TESTED, WORKER_OF, Run, Session, message, newer
 from test_scenarios import Connect, hold
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
+guard = fixtures.checked_guard
+access = fixtures.every_server
 hides_errors = newer("only log a lost hold, and most errors of the lock")
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 @pytest.fixture(autouse=True)

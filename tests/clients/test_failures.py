@@ -6,26 +6,19 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import fixtures
 import pytest
 import servers
 from harm import assert_no_harm
 from languages.python import drivers
 from libraries import Libraries
 from servers import Postgres, eventually
-from session import EVERY_SERVER, LANGUAGES, REPORT, Run, Session, newer
+from session import LANGUAGES, REPORT, Run, Session, newer
 from test_scenarios import Connect, hold
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.checked_guard
+access = fixtures.every_server
 
 
 @pytest.mark.core

@@ -4,10 +4,11 @@ import re
 import textwrap
 import uuid
 
+import fixtures
 import pytest
 from libraries import Libraries
 from servers import ROOT, Postgres
-from session import EVERY_GUARD, EVERY_SERVER, LANGUAGES, MAIN, PROTOCOL, REPORT, MySqlRun, Run, Session, message, newer
+from session import EVERY_GUARD, LANGUAGES, MAIN, PROTOCOL, REPORT, MySqlRun, Run, Session, message, newer
 from test_protocol import encode
 from test_python import run_program
 from test_scenarios import Connect, hold
@@ -16,10 +17,7 @@ direct = pytest.mark.parametrize("route", ["direct"])
 checked = pytest.mark.parametrize("guard", ["checked"])
 PROBLEMS = ["missing", "more than one line", "of another lock", "incomplete"]
 
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+access = fixtures.every_server
 
 
 def receive(service: Session, guard: str, claim: str | None) -> str:

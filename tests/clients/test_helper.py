@@ -1,16 +1,13 @@
 """The helper with which an application's tests make a hold lose ownership. test_off.py runs it with fencing off."""
 
+import fixtures
 import pytest
-from session import EVERY_SERVER, IMPATIENT, REPORT, Run, Session, message
+from session import IMPATIENT, REPORT, Run, Session, message
 from test_scenarios import hold
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
+access = fixtures.every_server
 LOSS = message("simulated_loss", lock=REPORT)
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 @pytest.mark.everywhere

@@ -3,6 +3,7 @@
 import uuid
 from collections.abc import Iterator
 
+import fixtures
 import psycopg
 import pytest
 from conftest import scenarios_database
@@ -11,14 +12,10 @@ from session import LOCK_BEGIN, MAIN, MYSQL_MAIN, OBSERVED, REPORT, Run, Session
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.parametrize("route", ["direct"]), newer("cannot install a guard")]
+guard = fixtures.checked_guard
 
 # It changes whenever a function of the guard is replaced.
 FUNCTION_VERSIONS = "select oid, xmin::text from pg_proc where pronamespace = 'fencedlock'::regnamespace order by oid"
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
 
 
 @pytest.fixture

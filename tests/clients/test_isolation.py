@@ -2,17 +2,14 @@
 
 from collections.abc import Iterator
 
+import fixtures
 import pytest
 from remote_lock import ScriptedLock
 from session import REPORT, Run, newer
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.parametrize("route", ["direct"]), newer("have neither an end call nor revoke")]
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
+guard = fixtures.checked_guard
 
 
 @pytest.fixture(params=["repeatable read", "serializable"])

@@ -13,13 +13,14 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+import fixtures
 import pytest
 import servers
 from drills import Drill, delete_key, jdbc_url, psql
 from languages.node import application
 from libraries import RELEASE, Libraries
 from psycopg import sql
-from session import EVERY_GUARD, LANGUAGES, MAIN, Run, Session, message
+from session import LANGUAGES, MAIN, Run, Session, message
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
@@ -37,15 +38,8 @@ FIRST_WITH_LEDGER = [access for access in WITH_LEDGER if access in MAIN]
 Program = tuple[list[object], dict[str, str]]
 _installed: set[str] = set()
 
-
-@pytest.fixture(params=WITH_LEDGER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
-
-
-@pytest.fixture(params=EVERY_GUARD)
-def guard(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.every_guard
+access = fixtures.each_of(WITH_LEDGER)
 
 
 @pytest.fixture(autouse=True)

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from contextlib import closing
 
+import fixtures
 import pymysql
 import pytest
 from libraries import RELEASE, Libraries
@@ -13,11 +14,7 @@ from test_node import run_check_tests
 from test_scenarios import hold
 
 pytestmark = [pytest.mark.on_mysql, pytest.mark.skipif(RELEASE is not None, reason="the last release's libraries pin no connection")]
-
-
-@pytest.fixture(params=MYSQL_LANGUAGES)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+access = fixtures.only_mysql
 
 
 @pytest.fixture

@@ -8,13 +8,16 @@ from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 
+import fixtures
 import pytest
 from libraries import RELEASE
 from servers import Postgres, eventually
-from session import EVERY_SERVER, OBSERVED, REPORT, TESTED, MySqlRun, Run, Session, knows_owner, message
+from session import OBSERVED, REPORT, TESTED, MySqlRun, Run, Session, knows_owner, message
 from test_scenarios import Connect
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
+guard = fixtures.checked_guard
+access = fixtures.without_starter
 
 UNGUARDED = "test/unguarded"
 
@@ -55,17 +58,6 @@ CASES = [
         needs_own_transaction=True,
     ),
 ]
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-# The Spring worker has JPA, which may have changes in any transaction that Spring does not manage.
-@pytest.fixture(params=[access for access in EVERY_SERVER if not str(access).startswith("boot")])
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 @pytest.fixture

@@ -5,30 +5,24 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 
+import fixtures
 import pymysql
 import pytest
 import test_scenarios as shared
 from libraries import RELEASE, Libraries
 from servers import MySql, eventually
-from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session, message, newer
+from session import LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session, message, newer
 from test_scenarios import Connect, hold
 
 each_language = pytest.mark.parametrize("access", MYSQL_MAIN)
 
-
-@pytest.fixture(params=MYSQL_LANGUAGES)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.every_guard
+access = fixtures.only_mysql
 
 
 @pytest.fixture
 def route() -> str:
     return "direct"
-
-
-@pytest.fixture(params=EVERY_GUARD)
-def guard(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 @pytest.fixture

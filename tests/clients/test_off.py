@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
 
+import fixtures
 import pytest
 import servers
 import test_scenarios as shared
@@ -17,6 +18,8 @@ OFF = {"FENCEDLOCK_FENCING": "off"}
 MODES = {"enforced": "Enforce", "observed": "Observe", "opened": "Enforce", "disguised": "Enforce"}
 Open = Callable[..., Session]
 with_embedded = pytest.mark.parametrize("access", [*EVERY_SERVER, *EMBEDDED_LANGUAGES])
+
+access = fixtures.every_server
 
 
 def boundary(kind: str, name: str, schema: str, writer: str) -> str:
@@ -62,11 +65,6 @@ def off_worker(libraries: Libraries, redis_ports: list[int], directory: Path) ->
 
     with ExitStack() as stack:
         yield functools.cache(start)
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 @pytest.fixture

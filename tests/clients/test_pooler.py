@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from pathlib import Path
 
+import fixtures
 import psycopg
 import pytest
 import servers
@@ -15,17 +16,13 @@ from session import REPORT, WORKER_OF, Run, Session, message, newer
 from test_scenarios import hold
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
+guard = fixtures.checked_guard
 
 # PgBouncer fails a client that has waited so long for a server connection.
 WAIT_SECONDS = 25
 # More than the libraries' time limit.
 LONG_SECONDS = 3
 Open = Callable[..., Session]
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
 
 
 @pytest.fixture

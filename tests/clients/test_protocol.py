@@ -1,16 +1,13 @@
 """Runs the cases of protocol.json through each library. A test reports all of its cases that differ."""
 
+import fixtures
 import pytest
 from libraries import RELEASE, Libraries, languages
-from session import EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, PROTOCOL, REPORT, Run, Session, message, newer
+from session import LANGUAGES, MAIN, MYSQL_LANGUAGES, PROTOCOL, REPORT, Run, Session, message, newer
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.everywhere, pytest.mark.parametrize("route", ["direct"])]
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+access = fixtures.every_server
 
 
 def encode(text: str) -> str:

@@ -1,21 +1,14 @@
 """A nested hold always calls the lock. It keeps the outer claim only if the lock grants it, and the owner is the same."""
 
+import fixtures
 import pytest
 from remote_lock import EXPIRED, ScriptedLock
-from session import EVERY_SERVER, MAIN, ORDERED, REPORT, Run, Session, knows_owner, newer
+from session import MAIN, ORDERED, REPORT, Run, Session, knows_owner, newer
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.parametrize("route", ["direct"]), newer("do not call the lock for a nested hold")]
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.checked_guard
+access = fixtures.every_server
 
 
 @pytest.mark.core

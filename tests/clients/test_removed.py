@@ -4,22 +4,15 @@ import uuid
 from collections.abc import Callable
 from pathlib import Path
 
+import fixtures
 import pytest
 from servers import Postgres, boundary, eventually, remove_guard
-from session import EVERY_SERVER, MySqlRun, Run, message, newer
+from session import MySqlRun, Run, message, newer
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.parametrize("route", ["direct"]), newer("do not report a removed guard")]
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.checked_guard
+access = fixtures.every_server
 
 
 def install_guard(run: Run, postgres: Postgres, name: str) -> str:

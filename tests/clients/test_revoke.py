@@ -2,22 +2,15 @@
 
 from collections.abc import Callable
 
+import fixtures
 import pytest
 from remote_lock import ScriptedLock
-from session import EVERY_GUARD, EVERY_SERVER, IMPATIENT, REPORT, Run, Session, newer
+from session import EVERY_GUARD, IMPATIENT, REPORT, Run, Session, newer
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.parametrize("route", ["direct"]), newer("have no revoke")]
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.checked_guard
+access = fixtures.every_server
 
 
 @pytest.mark.core

@@ -3,9 +3,10 @@
 from collections.abc import Callable
 from dataclasses import asdict, replace
 
+import fixtures
 import pytest
 from costs import AddedCost, added_cost
-from session import EVERY_SERVER, MYSQL_LANGUAGES, WORKER_OF, Run, newer
+from session import MYSQL_LANGUAGES, WORKER_OF, Run, newer
 
 # A ticket, the take, one `enter` and the end. A statement in autocommit mode travels with its `enter`.
 ON_POSTGRES = AddedCost(4, 4, 4, each_autocommit_write=0, each_autocommit_read=0, new_connections=0)
@@ -23,15 +24,8 @@ LIMITS = {
     "jdbc-mysql": replace(ON_MYSQL, transaction_of_one_write=7, transaction_of_many_writes=7, hold_inside_transaction=9),
 }
 
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.checked_guard
+access = fixtures.every_server
 
 
 @newer("send each call in a transaction with round trips of its own")

@@ -2,17 +2,15 @@
 
 from collections.abc import Callable
 
+import fixtures
 import pytest
 from libraries import RELEASE, Libraries, languages
-from session import EVERY_GUARD, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session, knows_owner, message
+from session import IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session, knows_owner, message
 
 Connect = Callable[..., Session]
 direct = pytest.mark.parametrize("route", ["direct"])
 
-
-@pytest.fixture(params=EVERY_GUARD)
-def guard(request: pytest.FixtureRequest) -> str:
-    return request.param
+guard = fixtures.every_guard
 
 
 def hold(session: Session, run: Run, name: str = REPORT) -> str:

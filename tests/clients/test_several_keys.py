@@ -2,17 +2,14 @@
 
 import copy
 
+import fixtures
 import pytest
 from remote_lock import ScriptedLock
 from servers import eventually
 from session import MAIN, MYSQL_MAIN, REPORT, Run, Session, knows_owner, newer
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
+guard = fixtures.checked_guard
 
 
 def second_of(run: Run) -> Run:

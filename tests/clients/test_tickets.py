@@ -3,16 +3,14 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import fixtures
 import pytest
-from session import EVERY_SERVER, REPORT, MySqlRun, Run, Session, newer
+from session import REPORT, MySqlRun, Run, Session, newer
 
 # A ticket from before a restart, and a lower one from after it. Rounding would change both.
 FOREIGN, CURRENT = 2**53 - 1, 2**52 + 1
 
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
+access = fixtures.every_server
 
 
 @contextmanager

@@ -3,25 +3,18 @@
 from collections.abc import Callable
 from contextlib import closing
 
+import fixtures
 import pytest
 from relay import counting_relay
 from remote_lock import ScriptedLock
-from session import EVERY_SERVER, REPORT, WORKER_OF, Run, Session, newer
+from session import REPORT, WORKER_OF, Run, Session, newer
 from test_scenarios import Connect, hold
 
 pytestmark = [pytest.mark.parametrize("route", ["direct"]), newer("know no waiting locks")]
+guard = fixtures.checked_guard
+access = fixtures.every_server
 
 ACQUIRED_AGAIN = ["acquire", "release", "acquire"]
-
-
-@pytest.fixture
-def guard() -> str:
-    return "checked"
-
-
-@pytest.fixture(params=EVERY_SERVER)
-def access(request: pytest.FixtureRequest) -> str:
-    return request.param
 
 
 def run_job(worker: Session, run: Run) -> None:
