@@ -24,7 +24,7 @@ use crate::connection::{
 };
 
 /// The procedures of a copy without fences. As after the removal of a guard, every take succeeds.
-const UNGUARDED_PROCEDURES: [&str; 8] = [
+const UNGUARDED_PROCEDURES: [&str; 10] = [
     "select 0 as ticket",
     UNGUARDED_TAKE,
     "begin end",
@@ -33,6 +33,8 @@ const UNGUARDED_PROCEDURES: [&str; 8] = [
     "select 'unknown' as state",
     "select concat('taken removed optional ', convert(of_lock using utf8mb4), '=0@unguarded') as answer",
     "select 'removed unknown' as answer",
+    include_str!("../sql/begin_checked.sql"),
+    include_str!("../sql/commit_checked.sql"),
 ];
 const UNGUARDED_TAKE: &str =
     "select concat(convert(of_lock using utf8mb4), '=0@unguarded') as claim";

@@ -43,7 +43,7 @@ pub(crate) const IS_RECORD: &str = "length(id) > 3";
 /// The start of a trigger that never fails a write, even if the guard's objects are gone, locked or new.
 const IGNORE_ERRORS: &str = "begin declare exit handler for sqlexception begin end;";
 /// The names of the procedures that workers call. All guards of a server share them.
-pub(crate) const PROCEDURES: [&str; 8] = [
+pub(crate) const PROCEDURES: [&str; 10] = [
     "ticket",
     "take_key",
     "extend_key",
@@ -52,11 +52,16 @@ pub(crate) const PROCEDURES: [&str; 8] = [
     CLAIM_STATE,
     BEGIN_HOLD,
     END_HOLD,
+    BEGIN_CHECKED,
+    COMMIT_CHECKED,
 ];
-/// The [`PROCEDURES`] that the worker libraries call for each hold, which guards before stored format 7 lack.
-pub(crate) const HOLD_PROCEDURES: [&str; 2] = [BEGIN_HOLD, END_HOLD];
+/// The [`PROCEDURES`] that the worker libraries call in holds, and which guards before stored format 7 lack.
+pub(crate) const HOLD_PROCEDURES: [&str; 4] = [BEGIN_HOLD, END_HOLD, BEGIN_CHECKED, COMMIT_CHECKED];
 pub(crate) const BEGIN_HOLD: &str = "begin_hold";
 const END_HOLD: &str = "end_hold";
+/// The procedures around a statement in autocommit mode. They need no privilege that their caller lacks.
+const BEGIN_CHECKED: &str = "begin_checked";
+const COMMIT_CHECKED: &str = "commit_checked";
 /// The procedure that tells a library how its hold has ended. No guard depends on it: without it, the claim stays in use.
 pub(crate) const CLAIM_STATE: &str = "claim_state";
 /// The [`PROCEDURES`] for checked transactions, which guards before stored format 5 lack.
@@ -780,7 +785,7 @@ impl Template {
     }
 
     /// The [`PROCEDURES`] of a lock with `epochs: Database`.
-    pub(crate) fn procedures(&self) -> [Routine; 8] {
+    pub(crate) fn procedures(&self) -> [Routine; 10] {
         let take = "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4";
         [
             ("ticket", "of_lock blob", include_str!("../sql/ticket.sql")),
@@ -808,11 +813,16 @@ impl Template {
                 "of_lock blob, claims mediumblob, has_succeeded boolean",
                 include_str!("../sql/end_hold.sql"),
             ),
+            (BEGIN_CHECKED, "claims mediumblob", include_str!("../sql/begin_checked.sql")),
+            (COMMIT_CHECKED, "", include_str!("../sql/commit_checked.sql")),
         ]
         .map(|(name, parameters, body)| Routine {
             kind: "procedure",
             name: name.to_owned(),
-            signature: format!("({parameters}) sql security definer"),
+            signature: match name {
+                BEGIN_CHECKED | COMMIT_CHECKED => format!("({parameters}) sql security invoker"),
+                _ => format!("({parameters}) sql security definer"),
+            },
             body: self.procedure_body(name, body),
         })
     }

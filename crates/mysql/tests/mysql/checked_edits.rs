@@ -114,7 +114,7 @@ async fn every_edit_keeps_the_owner_in_and_the_former_owner_out() {
         );
     }
     prove(&backend(&server, Transactions)).await;
-    assert_eq!(server.sql(ROUTINES), "8");
+    assert_eq!(server.sql(ROUTINES), "10");
 }
 
 #[tokio::test]

@@ -126,6 +126,8 @@ async fn every_change_of_the_guard_is_noticed_and_repaired() {
         "drop procedure fencedlock.take_checked",
         "drop procedure fencedlock.begin_hold",
         "drop procedure fencedlock.end_hold; create definer = fencedlock_guard procedure fencedlock.end_hold() do 0",
+        "drop procedure fencedlock.begin_checked; create definer = fencedlock_guard procedure fencedlock.begin_checked(claims blob) \
+         sql security invoker start transaction",
         "drop table fencedlock.ended_holds",
         "update fencedlock.check_modes set is_enforced = false",
         "drop table fencedlock.check_modes",

@@ -519,3 +519,39 @@ async fn the_state_of_a_claim_tells_whether_it_is_lost_and_whether_triggers_dema
         assert_eq!(worker.text(&state(&claim)).await, expected, "{shared_with}");
     }
 }
+
+#[tokio::test]
+async fn two_calls_around_a_statement_keep_its_key_locked_and_leave_nothing_in_the_session() {
+    const CLAIM: &str = "select coalesce(@fencedlock_claim, 'none')";
+    let begin = |claim: &str| format!("call fencedlock.begin_checked('{claim}')");
+    let server = Server::new();
+    prove(&server.checking("Enforce")).await;
+    server.sql("truncate app.t");
+    let mut worker = server.session("worker").await;
+    let former = worker.take_checked("k").await.unwrap();
+
+    // This setting would otherwise begin another transaction at each end.
+    worker.text("set completion_type = 'CHAIN'").await;
+    assert_eq!(worker.code(&begin(&former)).await, OK);
+    worker.text(INSERT).await;
+    assert!(is_locked(&server, "k").await);
+    assert_eq!(server.sql(COUNT), "0");
+
+    worker.text("call fencedlock.commit_checked()").await;
+    assert!(!is_locked(&server, "k").await);
+    assert_eq!(server.sql(COUNT), "1");
+    assert_eq!(worker.text(CLAIM).await, "none");
+
+    server
+        .session("worker")
+        .await
+        .take_checked("k")
+        .await
+        .unwrap();
+    assert_eq!(worker.code(&begin(&former)).await, NOT_OWNER);
+    assert!(!is_locked(&server, "k").await);
+    assert_eq!(worker.text(CLAIM).await, "none");
+
+    worker.text(INSERT).await;
+    assert_eq!(server.sql(COUNT), "2", "no transaction is left open");
+}

@@ -227,7 +227,7 @@ async fn earlier_procedures_are_unproven_without_triggers_and_beside_the_calls_o
         .with_database_epochs(Some(true));
     prove(&backend).await;
 
-    // The dump has neither begin_hold nor end_hold, so those stay.
+    // The dump lacks the procedures of a hold, so those stay.
     let dump = fs::read(versions()[5].dir.join("demo/mariadb.sql")).unwrap();
     stored.server.load(&dump);
     stored
