@@ -14,6 +14,7 @@
 //! | `proof` | probe the guard |
 //! | `monitor` | detect changes between proofs |
 //! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
+//! | `migration` | render the guard that the worker libraries install |
 //!
 //! `sql/` holds the templates of installed objects, which are compared with their installed copies.
 //! `queries/` holds the operator's own queries.
@@ -31,6 +32,7 @@ mod guard_plans;
 pub mod ledger;
 mod managed;
 pub mod manual_guard;
+mod migration;
 mod monitor;
 mod proof;
 pub mod worker;
@@ -40,5 +42,6 @@ pub(crate) use connection::session::{Session, sql_error};
 pub(crate) use database::Database;
 pub use database::Databases;
 pub use factory::PostgresStore;
-pub use guard::{migration::migration_script, names::BoundaryRef};
+pub use guard::names::BoundaryRef;
 pub use managed::backend::{Postgres, remove, script, trigger, with_schedulers};
+pub use migration::migration_script;

@@ -12,6 +12,10 @@ use crate::{
 
 /// The entry of `spec.acceptSideEffects`.
 const PUBLISHED_TABLES: &str = "PublishedTables";
+/// The setting with which a migration accepts it.
+const ACCEPTING_SETTING: &str = "fencedlock.accept_side_effects";
+/// It stands for the publication's name in a script's message.
+const PUBLICATION: &str = "{publication}";
 /// The first server version with `FOR TABLES IN SCHEMA`.
 const SCHEMA_PUBLICATIONS_SINCE: u32 = 150_000;
 
@@ -58,12 +62,28 @@ pub(crate) fn script_check(
     template: &GuardTemplate,
     accepted_effects: &[String],
 ) -> Option<String> {
-    const PUBLICATION: &str = "{publication}";
     let effect = side_effect(PUBLICATION);
-    if effect.is_accepted(accepted_effects) {
-        return None;
-    }
+    let hint = "After you have edited the WriteBoundary, print this script again.";
 
+    (!effect.is_accepted(accepted_effects))
+        .then(|| check(template, "false", &effect.refusal(), hint))
+}
+
+/// The same statement for a library's migration. It has no WriteBoundary, so a setting accepts the side effect.
+pub(crate) fn migration_check(template: &GuardTemplate) -> String {
+    let is_accepted = format!(
+        "current_setting('{ACCEPTING_SETTING}', true) is not distinct from '{PUBLISHED_TABLES}'"
+    );
+    let refusal = format!("fencedlock: {}", side_effect(PUBLICATION).consequence);
+    let hint = format!(
+        "If the subscribers are to get the tables, run the migration with the setting {ACCEPTING_SETTING}={PUBLISHED_TABLES}."
+    );
+
+    check(template, &is_accepted, &refusal, &hint)
+}
+
+/// `is_accepted` is an SQL condition. `refusal` may contain [`PUBLICATION`].
+fn check(template: &GuardTemplate, is_accepted: &str, refusal: &str, hint: &str) -> String {
     let tables: Vec<_> = tables(template)
         .iter()
         .map(|table| escape_literal(table))
@@ -74,13 +94,18 @@ pub(crate) fn script_check(
         ("@first_version@", SCHEMA_PUBLICATIONS_SINCE.to_string()),
         ("@of_all_tables@", query(&tables, false)),
         ("@of_all_tables_or_schema@", query(&tables, true)),
-        ("@refusal@", escape_literal(&effect.refusal())),
+        ("@is_accepted@", is_accepted.to_owned()),
+        ("@refusal@", escape_literal(refusal)),
+        (
+            "@hint@",
+            escape_literal(&format!("Nothing was changed. {hint}")),
+        ),
         ("@publication@", escape_literal(PUBLICATION)),
     ];
-    Some(render(
+    render(
         include_str!("../sql/check_publications.sql").trim_end(),
         &values,
-    ))
+    )
 }
 
 fn side_effect(publication: &str) -> SideEffect {
@@ -125,7 +150,7 @@ fn tables(template: &GuardTemplate) -> Vec<String> {
         .map(|object| template.names.plain(object))
         .collect();
 
-    if template.mode == GuardMode::Enforce {
+    if template.mode == GuardMode::Enforce && !template.is_migration {
         let canary = template.names.canary();
         tables.extend(
             objects

@@ -7,8 +7,8 @@ begin
   else
     select * into published from (@of_all_tables_or_schema@) p;
   end if;
-  if published.adds_tables then
+  if published.adds_tables and not (@is_accepted@) then
     raise object_not_in_prerequisite_state using message = replace(@refusal@, @publication@, published.publication),
-      hint = 'Nothing was changed. After you have edited the WriteBoundary, print this script again.';
+      hint = @hint@;
   end if;
 end $do$;

@@ -218,3 +218,44 @@ async fn a_backup_role_can_still_read_every_table() {
                       and relkind in ('r', 'S') and not has_table_privilege('WEB', oid, 'select')";
     assert_eq!(world.admin(unreadable).await, "0");
 }
+
+#[tokio::test]
+async fn a_migration_adds_no_table_to_a_publication_unless_that_is_accepted() {
+    let world = owned_database(Server::shared()).await;
+    let owner = world.worker().await;
+    world.admin("create publication own_tables").await;
+    migrate(&owner).await;
+
+    world
+        .admin("create publication everything for all tables")
+        .await;
+    owner
+        .batch_execute(&script_of_version(1000))
+        .await
+        .expect("an upgrade adds no table");
+
+    let before = catalogue(&world).await;
+    let refusal = owner
+        .batch_execute(&script("team/other", ""))
+        .await
+        .unwrap_err();
+    let message = refusal.as_db_error().unwrap().message();
+    assert!(
+        message.contains(r#"publication "everything" includes"#),
+        "{message}"
+    );
+    assert_eq!(catalogue(&world).await, before);
+
+    owner
+        .batch_execute("set fencedlock.accept_side_effects = 'PublishedTables'")
+        .await
+        .unwrap();
+    owner
+        .batch_execute(&script("team/other", ""))
+        .await
+        .unwrap();
+    assert_eq!(
+        run(&owner, "select fencedlock.ticket('team/other')").await,
+        "0"
+    );
+}

@@ -53,6 +53,34 @@ begin
     end if;
 
     script := $script$
+-- A subscriber stops at the first change of a published table that it lacks.
+do $do$
+declare published record;
+begin
+  if current_setting('server_version_num')::int < 150000 then
+    select * into published from (-- The first publication that includes every table of the guard's schema, and whether one of the guard's tables does not exist yet.
+select p.pubname::text as publication,
+  not array['model_boundary_f9bdbace_fence', 'model_boundary_f9bdbace_seen', 'model_boundary_f9bdbace_keys', 'model_boundary_f9bdbace_extended'] <@ array(select relname::text from pg_class where relnamespace = to_regnamespace('fencedlock')) as adds_tables
+from pg_publication p
+where p.puballtables or false
+order by 1
+limit 1
+) p;
+  else
+    select * into published from (-- The first publication that includes every table of the guard's schema, and whether one of the guard's tables does not exist yet.
+select p.pubname::text as publication,
+  not array['model_boundary_f9bdbace_fence', 'model_boundary_f9bdbace_seen', 'model_boundary_f9bdbace_keys', 'model_boundary_f9bdbace_extended'] <@ array(select relname::text from pg_class where relnamespace = to_regnamespace('fencedlock')) as adds_tables
+from pg_publication p
+where p.puballtables or p.oid in (select pnpubid from pg_publication_namespace where pnnspid = to_regnamespace('fencedlock'))
+order by 1
+limit 1
+) p;
+  end if;
+  if published.adds_tables and not (current_setting('fencedlock.accept_side_effects', true) is not distinct from 'PublishedTables') then
+    raise object_not_in_prerequisite_state using message = replace('fencedlock: publication "{publication}" includes the guard''s tables, which stops each subscriber that lacks them. Create them on the subscribers, or publish only your own tables', '{publication}', published.publication),
+      hint = 'Nothing was changed. If the subscribers are to get the tables, run the migration with the setting fencedlock.accept_side_effects=PublishedTables.';
+  end if;
+end $do$;
 do $do$
 begin
   if to_regnamespace('fencedlock') is null then
