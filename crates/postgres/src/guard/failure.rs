@@ -7,7 +7,7 @@ use fencedlock_core::util::text::and_more;
 use fencedlock_store::StoreError;
 
 use super::{
-    names::{CHECK_KEY, ENTER, KEY_FUNCTIONS, ObjectNames, SCHEMA},
+    names::{CHECK_KEY, ENTER, ObjectNames, SCHEMA},
     template::IGNORE_ERRORS,
 };
 use crate::Session;
@@ -97,16 +97,7 @@ async fn lost_privileges(
     names: &ObjectNames,
 ) -> Result<Vec<LostPrivilege>, StoreError> {
     let functions = ["guard", "judge", CHECK_KEY, ENTER].map(|function| names.plain(function));
-    let mut objects = Vec::new();
-    for names in [names, &names.canary()] {
-        objects.extend(names.all_plain());
-        objects.extend(
-            KEY_FUNCTIONS
-                .into_iter()
-                .chain([ENTER])
-                .map(|function| names.plain(function)),
-        );
-    }
+    let objects = names.all_plain_with_canary();
 
     let sql = include_str!("../queries/lost_privileges.sql");
     let rows = session

@@ -9,7 +9,7 @@ use postgres_protocol::escape::escape_literal;
 use super::{
     check_protocol::SHARED_FUNCTIONS,
     layout, migration,
-    names::{BEGIN_HOLD, END_HOLD, ENTER, KEY_FUNCTIONS, SCHEMA, SWEEP, TAKE_KEY},
+    names::{BEGIN_HOLD, END_HOLD, ENTER, SCHEMA, SWEEP, TAKE_KEY},
     template::{GuardTemplate, RETRY_FOR, interval},
 };
 use crate::Session;
@@ -109,13 +109,7 @@ fn application_owner(parameters: [(&str, String); 5]) -> String {
 
 /// The plain names of everything that the operator may run for this boundary.
 fn objects(template: &GuardTemplate) -> Vec<String> {
-    let mut objects = Vec::new();
-    for names in [&template.names, &template.names.canary()] {
-        objects.extend(names.all_plain());
-        let functions = KEY_FUNCTIONS.into_iter().chain([ENTER]);
-        objects.extend(functions.map(|function| names.plain(function)));
-    }
-
+    let mut objects = template.names.all_plain_with_canary();
     if template.has_keys() {
         let shared = SHARED_FUNCTIONS.into_iter().chain(SHARED_KEY_FUNCTIONS);
         objects.extend(shared.map(str::to_owned));

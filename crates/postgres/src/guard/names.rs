@@ -140,6 +140,17 @@ impl ObjectNames {
         format!("{}_{object}", self.base)
     }
 
+    /// The plain names of all objects of the guard and its canary, including the functions that are named after a lock.
+    pub(crate) fn all_plain_with_canary(&self) -> Vec<String> {
+        let mut objects = Vec::new();
+        for names in [self, &self.canary()] {
+            objects.extend(names.all_plain());
+            let functions = KEY_FUNCTIONS.into_iter().chain([ENTER]);
+            objects.extend(functions.map(|function| names.plain(function)));
+        }
+        objects
+    }
+
     /// The start of the names of [`KEY_FUNCTIONS`]. `fencedlock.function_of` computes the same.
     pub(crate) fn lock_function_prefix(&self) -> String {
         format!("lock:{}:", &sha256(&self.lock)[..16])
