@@ -29,7 +29,7 @@ pub(super) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// Print the SQL that installs the guard of a WriteBoundary; apply it as the tables' owner, or for MySQL as an
-    /// administrator. For Redis, print the commands that create the operator's user
+    /// administrator. It also hands a migration's guard over to the operator. For Redis, print the commands that create the operator's user
     Print(Print),
     /// Remove a guard, so that writes are no longer fenced. Requires a PostgreSQL, MySQL or Redis URL in
     /// FENCEDLOCK_DATABASE_URL

@@ -1,7 +1,10 @@
 do $whole$
 -- One statement, so that any client stops at the first error.
 declare said text; more text; wanted text;
-begin execute $script$
+begin
+-- Skipping an object that exists, or dropping one that does not, is no news.
+perform set_config('client_min_messages', 'warning', true);
+execute $script$
 
 @script@
 
