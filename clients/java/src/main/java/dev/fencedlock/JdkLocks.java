@@ -23,7 +23,7 @@ public final class JdkLocks {
         return new Adapter(lock, wait);
     }
 
-    static void rejectShared(Lock lock) {
+    private static void rejectShared(Lock lock) {
         for (Class<?> type = lock.getClass(); type != null; type = type.getSuperclass()) {
             if (SHARED_LOCKS.contains(type.getName())) {
                 throw new IllegalArgumentException("a shared lock has several owners at once, so it cannot be fenced: use it without a hold");
@@ -31,7 +31,7 @@ public final class JdkLocks {
         }
     }
 
-    private static final class Adapter implements DistributedLock {
+    static class Adapter implements DistributedLock {
         private final Lock lock;
         private final Duration timeout;
 
@@ -44,10 +44,14 @@ public final class JdkLocks {
         @Override
         public boolean acquire() throws InterruptedException {
             if (timeout != null) {
-                return lock.tryLock(timeout.toMillis(), TimeUnit.MILLISECONDS);
+                return tryLock(timeout.toMillis());
             }
             lock.lockInterruptibly();
             return true;
+        }
+
+        boolean tryLock(long waitMillis) throws InterruptedException {
+            return lock.tryLock(waitMillis, TimeUnit.MILLISECONDS);
         }
 
         @Override

@@ -26,30 +26,19 @@ public final class RedissonLocks {
         return new Adapter(lock, wait, lease);
     }
 
-    private static final class Adapter implements DistributedLock {
+    private static final class Adapter extends JdkLocks.Adapter {
         private final RLock lock;
-        private final Duration timeout;
         private final Duration lease;
 
         Adapter(RLock lock, Duration timeout, Duration lease) {
-            JdkLocks.rejectShared(lock);
+            super(lock, timeout);
             this.lock = lock;
-            this.timeout = timeout;
             this.lease = lease;
         }
 
         @Override
-        public boolean acquire() throws InterruptedException {
-            if (timeout != null) {
-                return lock.tryLock(timeout.toMillis(), lease.toMillis(), TimeUnit.MILLISECONDS);
-            }
-            lock.lockInterruptibly();
-            return true;
-        }
-
-        @Override
-        public boolean waits() {
-            return timeout == null || timeout.toMillis() > 0;
+        boolean tryLock(long waitMillis) throws InterruptedException {
+            return lock.tryLock(waitMillis, lease.toMillis(), TimeUnit.MILLISECONDS);
         }
 
         @Override
@@ -59,11 +48,6 @@ public final class RedissonLocks {
             } catch (UnsupportedOperationException olderMultiLock) {
                 return false;
             }
-        }
-
-        @Override
-        public void release() {
-            lock.unlock();
         }
     }
 }
