@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the worker libraries and their examples on real servers: see tests/clients/README.md.
 #
-# usage: [FENCEDLOCK=binary] [CLIENTS_ALL=1] [CLIENTS_RELEASE=COMMIT] hack/clients-test.sh [pytest's options]
+# usage: [FENCEDLOCK=binary] [CLIENTS_ALL=1] [CLIENTS_PROCESSES=3] [CLIENTS_RELEASE=COMMIT] hack/clients-test.sh [pytest's options]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -11,4 +11,6 @@ FENCEDLOCK=$(realpath "${FENCEDLOCK:-${CARGO_TARGET_DIR:-target}/debug/fencedloc
 export FENCEDLOCK
 # The examples belong to the current version.
 [ -z "${CLIENTS_RELEASE:-}" ] || set -- --ignore tests/clients/test_examples.py "$@"
-exec .cache/clients/libraries/python/bin/python -m pytest --quiet --tb=short -p no:cacheprovider tests/clients "$@"
+# Each process has its own servers and workers, and gets its tests in the order of the files, which the fixtures of a module rely on.
+exec .cache/clients/libraries/python/bin/python -m pytest --quiet --tb=short -p no:cacheprovider \
+  --numprocesses "${CLIENTS_PROCESSES:-3}" --dist load --maxschedchunk 50 tests/clients "$@"

@@ -190,21 +190,16 @@ def route(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def connect(
-    access: str, route: str, run: Run, postgres: servers.Postgres, pgbouncer: int, worker_port: Callable[[str], int]
-) -> Iterator[Callable[..., Session]]:
+def connect(request: pytest.FixtureRequest, access: str, route: str, run: Run, worker_port: Callable[[str], int]) -> Iterator[Callable[..., Session]]:
     """Opens sessions. With `single`, the pool and PgBouncer each have one connection."""
+    server_port = request.getfixturevalue("pgbouncer") if route == "pgbouncer" else run.port
     with ExitStack() as stack:
 
         def open_session(single: bool = False, port: int | None = None, database: str | None = None) -> Session:
             session = stack.enter_context(closing(Session(port or worker_port(WORKER_OF[access]))))
-            if isinstance(run, MySqlRun):
-                server = run.server.port, database or "shop"
-            elif route == "pgbouncer" and single:
-                server = pgbouncer, "checked_single" if run.is_checked else "single"
-            else:
-                server = pgbouncer if route == "pgbouncer" else postgres.port, database or run.database.info.dbname
-            session.ok("open", access, *server, 1 if single else 3, route)
+            if route == "pgbouncer" and single:
+                database = "checked_single" if run.is_checked else "single"
+            session.ok("open", access, server_port, database or run.database_name, 1 if single else 3, route)
             return session
 
         yield open_session

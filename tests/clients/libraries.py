@@ -1,5 +1,6 @@
 """Installs the packages of hack/setup/build-clients.sh outside the checkout, and starts the workers that use them."""
 
+import fcntl
 import functools
 import importlib
 import os
@@ -73,7 +74,13 @@ def packaged(language: str) -> Path:
 class Libraries:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.command = functools.cache(lambda language: languages()[language].command(self))
+        self.command = functools.cache(self._build_worker)
+
+    def _build_worker(self, language: str) -> tuple[object, ...]:
+        """Test processes take turns, so that the later ones find the work of the first in the tools' caches."""
+        with (CLIENTS / f"worker-{language}.lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            return languages()[language].command(self)
 
     @cached_property
     def python_path(self) -> str:

@@ -1,4 +1,4 @@
-"""What a hold costs on a guard with checked transactions, and that the cheap way is safe. With `-s`, the counts are printed."""
+"""What a hold costs on a guard with checked transactions, and that the cheap way is safe. With `-n 0 -s`, the counts are printed."""
 
 from collections.abc import Callable, Iterator
 

@@ -1,9 +1,8 @@
 """The shared scenarios on MariaDB or MySQL, and those for a claim that outlives its transaction and a refusal that undoes only its statement."""
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
 
 import fixtures
 import pymysql
@@ -33,18 +32,6 @@ def mysql(request: pytest.FixtureRequest, guard: str) -> MySql:
 @pytest.fixture
 def run(mysql: MySql, redis_ports: list[int]) -> MySqlRun:
     return MySqlRun(mysql, redis_ports)
-
-
-@pytest.fixture
-def connect(access: str, route: str, mysql: MySql, worker_port: Callable[[str], int]) -> Iterator[Connect]:
-    with ExitStack() as stack:
-
-        def open_session(single: bool = False, port: int | None = None, database: str = "shop") -> Session:
-            session = stack.enter_context(closing(Session(port or worker_port(MYSQL_LANGUAGES[access]))))
-            session.ok("open", access, mysql.port, database, 1 if single else 3, route)
-            return session
-
-        yield open_session
 
 
 test_a_stalled_worker_is_refused_after_a_takeover = shared.test_a_stalled_worker_is_refused_after_a_takeover

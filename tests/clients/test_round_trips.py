@@ -1,4 +1,4 @@
-"""The round trips and connections that a hold adds on warm pools, counted by a relay. With `-s`, the counts are printed."""
+"""The round trips and connections that a hold adds on warm pools, counted by a relay. With `-n 0 -s`, the counts are printed."""
 
 from collections.abc import Callable
 from dataclasses import asdict, replace
