@@ -153,7 +153,7 @@ func (a *attempt) takeKey(ctx context.Context, key string) (*hold.Hold, error) {
 	return nil, fmt.Errorf("fencedlock: the guard of %s answered a take with %q: upgrade this library", a.name, answer)
 }
 
-// beginHold waits without a limit only once the server has answered that the take must wait.
+// beginHold waits without a limit only on a direct connection, or once the server has answered that the take must wait.
 func (a *attempt) beginHold(ctx context.Context, key string) (string, error) {
 	if a.fences.database.IsInUse() {
 		answer, err := a.fences.askWithLimit(ctx, guard.BeginHold, a.name, key, a.ticket, a.waits, false)

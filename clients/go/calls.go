@@ -26,7 +26,7 @@ func (f *Fences) WithTakesOn(direct *Fences) *Fences {
 
 // ask has no time limit.
 func (f *Fences) ask(ctx context.Context, call guard.Call, name string, args ...any) (string, error) {
-	return f.send(ctx, guard.Request{Call: call, Lock: name, Arguments: args, LiftLimit: func() {}})
+	return f.send(ctx, guard.Request{Call: call, Lock: name, Arguments: args})
 }
 
 // askBriefly has a time limit while any transaction may be open, because Go does not tell whether that is the caller's.
@@ -37,6 +37,7 @@ func (f *Fences) askBriefly(ctx context.Context, call guard.Call, name string, a
 	return f.askWithLimit(ctx, call, name, args...)
 }
 
+// askWithLimit limits the wait for a connection, and the wait for the answer unless that connection is known to be direct.
 func (f *Fences) askWithLimit(ctx context.Context, call guard.Call, name string, args ...any) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

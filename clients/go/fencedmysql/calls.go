@@ -35,7 +35,9 @@ func send(ctx context.Context, conn *sql.Conn, request guard.Request) (answer st
 	case guard.Ticket:
 		statement = callOf("ticket", lock)
 	case guard.BeginHold:
-		request.LiftLimit()
+		if request.LiftLimit != nil {
+			request.LiftLimit()
+		}
 		statement = callOf("begin_hold", lock, args[0], args[1], args[2], nil)
 	case guard.EndHold:
 		statement = callOf("end_hold", lock, args[0], args[1])

@@ -28,6 +28,7 @@ type takes struct {
 	pool Pool
 	// bounded returns nil for any other kind of pool.
 	bounded func() boundedPool
+	address postgres.Address
 
 	mutex sync.Mutex
 	// spare exists only while it is needed, because nothing tells when the application closes its pool.
@@ -61,10 +62,10 @@ func (t *takes) call(ctx context.Context, request guard.Request) (string, error)
 	}
 	// The pool destroys a connection that a cancellation has left busy.
 	defer conn.Release()
-	return pgxconn.Call(ctx, conn.Conn(), request)
+	return pgxconn.Call(ctx, conn.Conn(), &t.address, request)
 }
 
-// callInTransaction needs only the methods of Pool, and two more round trips.
+// callInTransaction needs only the methods of Pool, and two more round trips. Its connection counts as pooled, because a mock has none to show.
 func (t *takes) callInTransaction(ctx context.Context, request guard.Request) (answer string, err error) {
 	tx, err := t.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
 	if err != nil {

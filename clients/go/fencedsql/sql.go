@@ -37,13 +37,13 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 		return db, fences
 	}
 
-	locks := new(guard.Locks)
+	locks, address := new(guard.Locks), new(postgres.Address)
 	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session {
 		return &session{conn: conn, open: postgres.Transaction{Locks: locks}}
 	})
 	borrowAndCall := func(ctx context.Context, request guard.Request) (answer string, err error) {
 		err = db.Borrow(ctx, func(conn *sql.Conn) error {
-			answer, err = call(ctx, conn, request)
+			answer, err = call(ctx, conn, address, request)
 			return err
 		})
 		return answer, err
@@ -56,13 +56,16 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 func Unwrap(driverConn any) any { return sqldriver.Unwrap(driverConn) }
 
 // call takes one round trip with the two drivers that are known to allow that.
-func call(ctx context.Context, conn *sql.Conn, request guard.Request) (answer string, err error) {
+func call(ctx context.Context, conn *sql.Conn, address *postgres.Address, request guard.Request) (answer string, err error) {
 	var isAnswered, isLibPq bool
+	var processID uint32
 	err = conn.Raw(func(driverConn any) error {
-		isLibPq = isPq(Unwrap(driverConn))
+		if isLibPq = isPq(Unwrap(driverConn)); isLibPq {
+			processID = pqProcessID(Unwrap(driverConn))
+		}
 		if inner, ok := Unwrap(driverConn).(pgxConn); ok {
 			isAnswered = true
-			answer, err = pgxconn.Call(ctx, inner.Conn(), request)
+			answer, err = pgxconn.Call(ctx, inner.Conn(), address, request)
 		}
 		return retryable(err)
 	})
@@ -70,7 +73,9 @@ func call(ctx context.Context, conn *sql.Conn, request guard.Request) (answer st
 		return answer, err
 	}
 	if isLibPq {
-		return scan(conn.QueryRowContext(ctx, postgres.Message(request)))
+		return address.Call(request, processID, func(request guard.Request) (string, error) {
+			return scan(conn.QueryRowContext(ctx, postgres.Message(request)))
+		})
 	}
 
 	tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
@@ -108,4 +113,14 @@ func retryable(err error) error {
 // isPq reports whether the connection is lib/pq's, which accepts several statements in a query without arguments.
 func isPq(conn any) bool {
 	return reflect.Indirect(reflect.ValueOf(conn)).Type().PkgPath() == "github.com/lib/pq"
+}
+
+// pqProcessID returns the process ID that lib/pq got at login, or 0. The driver has no method for it, and its field's name depends on the version.
+func pqProcessID(conn any) uint32 {
+	for _, name := range []string{"pid", "processID"} {
+		if field := reflect.Indirect(reflect.ValueOf(conn)).FieldByName(name); field.CanInt() {
+			return uint32(field.Int())
+		}
+	}
+	return 0
 }

@@ -29,7 +29,8 @@ type Request struct {
 	Lock string
 	// Arguments are strings, booleans, numbers or nil.
 	Arguments []any
-	// LiftLimit ends the request's time limit, if it has one. A take that cannot answer Blocked calls it once it has a connection.
+	// LiftLimit ends the request's time limit, and is nil if it has none. It is called once the request has a connection, if that is direct,
+	// or if the request is a take that cannot answer Blocked.
 	LiftLimit func()
 }
 
@@ -47,6 +48,7 @@ const (
 	TakeOrdered       // floor, token, holder
 	MaySkipFence      // answers True or anything else
 	Install           // the SQL
+	ProcessID         // only on PostgreSQL
 )
 
 // Mode returns the argument for which ClaimState answers with the guard's mode.

@@ -13,7 +13,11 @@ import (
 )
 
 // Call sends a request as one message, and prepares nothing.
-func Call(ctx context.Context, conn *pgx.Conn, request guard.Request) (string, error) {
+func Call(ctx context.Context, conn *pgx.Conn, address *postgres.Address, request guard.Request) (string, error) {
+	return address.Call(request, conn.PgConn().PID(), func(request guard.Request) (string, error) { return ask(ctx, conn, request) })
+}
+
+func ask(ctx context.Context, conn *pgx.Conn, request guard.Request) (string, error) {
 	results, err := conn.PgConn().Exec(ctx, postgres.Message(request)).ReadAll()
 	if err != nil {
 		return "", err

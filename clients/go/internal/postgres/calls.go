@@ -35,6 +35,8 @@ func Statement(request guard.Request) (string, []any) {
 		return "select " + function(request.Lock, "begin_hold") + "($1, $2::text::bigint, $3, $4, '')", request.Arguments
 	case guard.EndHold:
 		return "select " + function(request.Lock, "end_hold") + "($1, $2)", request.Arguments
+	case guard.ProcessID:
+		return "select pg_catalog.pg_backend_pid()::text", nil
 	case guard.Install:
 		return request.Arguments[0].(string), nil
 	}
