@@ -4,10 +4,13 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
+	"fmt"
 	"log/slog"
 	"regexp"
 	"slices"
 	"sync"
+
+	"github.com/go-sql-driver/mysql"
 
 	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/mustchange"
@@ -113,7 +116,7 @@ func (s *session) checkAfterCall(ctx context.Context, holds hold.Set) error {
 		return err
 	}
 	warnOfProcedure()
-	return s.enter(ctx, holds)
+	return s.enter(ctx, holds, s.callEnter)
 }
 
 func (s *session) enterOwnTransaction(ctx context.Context, holds hold.Set) (_ driver.Tx, err error) {
@@ -126,11 +129,8 @@ func (s *session) enterOwnTransaction(ctx context.Context, holds hold.Set) (_ dr
 	if !s.isAutocommit {
 		return nil, errors.New("fencedlock: a hold cannot check a transaction that SQL text or autocommit=0 has begun: use the driver's transaction API")
 	}
-	own, err := s.conn.BeginTx(ctx, driver.TxOptions{})
-	if err != nil {
-		return nil, err
-	}
-	if err := s.enter(ctx, holds); err != nil {
+	own := ownTransaction{s}
+	if err := s.enter(ctx, holds, s.beginChecked); err != nil {
 		_ = s.Rollback(own)
 		if refusal := refusalIn(err); refusal != nil {
 			return nil, refusal
@@ -138,6 +138,22 @@ func (s *session) enterOwnTransaction(ctx context.Context, holds hold.Set) (_ dr
 		return nil, err
 	}
 	return own, nil
+}
+
+// ownTransaction is that of one statement in autocommit mode. It ends even after a cancellation.
+type ownTransaction struct{ session *session }
+
+func (t ownTransaction) Commit() error { return t.end("commit") }
+
+func (t ownTransaction) Rollback() error { return t.end("rollback") }
+
+func (t ownTransaction) end(statement string) error {
+	err := t.session.exec(context.Background(), statement+withoutChain)
+	// After this error, database/sql would repeat the application's statement.
+	if errors.Is(err, driver.ErrBadConn) {
+		return mysql.ErrInvalidConn
+	}
+	return err
 }
 
 func (s *session) enterOpenTransaction(ctx context.Context, holds hold.Set) error {
@@ -150,7 +166,7 @@ func (s *session) enterOpenTransaction(ctx context.Context, holds hold.Set) erro
 		err = s.requireNewerSnapshot(ctx, holds)
 	}
 	if err == nil {
-		err = s.enter(ctx, holds)
+		err = s.enter(ctx, holds, s.callEnter)
 	}
 	s.open.isIntact = err == nil
 	return s.abortIfRefused(ctx, err, true)
@@ -187,7 +203,8 @@ var warnUnguarded = sync.OnceFunc(func() {
 	slog.Warn("fencedlock: a hold uses a MySQL server that has no guard, or a user without EXECUTE on fencedlock.*. Those statements are not fenced")
 })
 
-func (s *session) enter(ctx context.Context, holds hold.Set) error {
+// enter has the guard check the claims with call, which is callEnter or beginChecked.
+func (s *session) enter(ctx context.Context, holds hold.Set, call func(ctx context.Context, claims string) error) error {
 	claims := holds.Claims()
 	// The guard may have triggers too. The mark stays true for the connection's later transactions.
 	if s.open.snapshot == 0 && s.markedChecked != claims {
@@ -199,7 +216,7 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 	if err := s.pin(ctx); err != nil {
 		return err
 	}
-	err := s.exec(ctx, withoutConflict+enter(claims))
+	err := call(ctx, claims)
 	if lacksRoutine(err) && !slices.ContainsFunc(holds, s.calls.needsGuard) {
 		warnUnguarded()
 		err = s.exec(ctx, setClaims(claims))
@@ -211,6 +228,28 @@ func (s *session) enter(ctx context.Context, holds hold.Set) error {
 		s.open.entered = claims
 	}
 	return err
+}
+
+func (s *session) callEnter(ctx context.Context, claims string) error {
+	return s.exec(ctx, withoutConflict+enter(claims))
+}
+
+// beginChecked begins a transaction and enters in one round trip. If the server has no guard, it begins one too, and returns the error of enter.
+func (s *session) beginChecked(ctx context.Context, claims string) error {
+	missing := s.exec(ctx, withoutConflict+"call fencedlock.begin_checked("+literal(claims)+")")
+	if !lacksRoutine(missing) {
+		return missing
+	}
+
+	if err := s.exec(ctx, "start transaction"); err != nil {
+		return err
+	}
+	if err := s.callEnter(ctx, claims); err != nil {
+		return err
+	}
+	// Wrapping the server's error would make it look like that of a server without a guard.
+	return fmt.Errorf("fencedlock: the guard is outdated: upgrade the operator, or repeat `fencedlock guard install-for-tests`. "+
+		"The database user needs EXECUTE on fencedlock.*: %v", missing)
 }
 
 // pin precedes enter, in which a multiplexing proxy does not see the claim being set. After a SET, it lends the server connection to no other client.

@@ -97,13 +97,16 @@ func (s *session) claimForTriggers(ctx context.Context, holds hold.Set, query st
 	return func(err error) error { return s.abortIfRefused(ctx, err, inTransaction) }, nil
 }
 
+// withoutChain overrides completion_type, which could leave a connection in autocommit mode with an open transaction, or close it.
+const withoutChain = " and no chain no release"
+
 func (s *session) abortIfRefused(ctx context.Context, err error, inTransaction bool) error {
 	refusal := refusalIn(err)
 	if refusal == nil {
 		return err
 	}
 	// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
-	_ = s.exec(context.WithoutCancel(ctx), "rollback")
+	_ = s.exec(context.WithoutCancel(ctx), "rollback"+withoutChain)
 
 	refusal = explain(refusal, s.variable, func(statement string) error { return s.exec(ctx, statement) }, true)
 	if inTransaction {

@@ -210,3 +210,18 @@ func TestPqTakeReplacesConnectionsThatTheServerHasClosed(t *testing.T) {
 	f.ok(f.plain.QueryRow("select pg_terminate_backend($1, 60000)", id).Scan(&isEnded))
 	f.ok(f.hold(f.write))
 }
+
+func TestMySQLConnectionStaysInAutocommitModeIfCommitsChain(t *testing.T) {
+	f := setUp(t, "3")
+	db := sqlDatabase{f.conn()}
+	write := func(ctx context.Context) error { return exec(ctx, db, f.insert()) }
+	f.ok(exec(f.ctx, db, "set completion_type = 'CHAIN'"))
+
+	f.ok(f.hold(write))
+	f.ok(write(f.ctx))
+	f.equal(f.rows(), 2)
+
+	f.is(f.staleHold(write), fencedlock.ErrLostOwnership)
+	f.ok(write(f.ctx))
+	f.equal(f.rows(), 3)
+}

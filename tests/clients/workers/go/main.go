@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	"database/sql"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -236,7 +237,11 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 	case "run":
 		return "", s.prepared(ctx)
 	case "other":
-		return s.pool.do(context.Background(), []string{"query", words[1]})
+		value, err := s.pool.do(context.Background(), []string{"query", words[1]})
+		if errors.Is(err, sql.ErrNoRows) {
+			return "", nil
+		}
+		return value, err
 	case "exec-without-context":
 		return db.do(context.Background(), []string{"exec", words[1]})
 	case "exec-until-cancelled":
