@@ -52,14 +52,19 @@ func warnOnce(ctx context.Context, warning error) {
 	}
 }
 
-// reportRemoved reports a hold that can fence nothing.
-func (f *Fences) reportRemoved(ctx context.Context, name string) error {
-	err := fmt.Errorf("%w: the guard of %s was removed, so its holds are not fenced: install it again, or use the plain lock", ErrNothingChecked, name)
+// reportUnfenced logs err even if it returns it, because a deferred release cannot change an unnamed result.
+func (f *Fences) reportUnfenced(ctx context.Context, err error) error {
 	warnOnce(ctx, err)
 	if f.requiresCheck {
 		return err
 	}
 	return nil
+}
+
+// reportRemoved reports a hold that can fence nothing.
+func (f *Fences) reportRemoved(ctx context.Context, name string) error {
+	err := fmt.Errorf("%w: the guard of %s was removed, so its holds are not fenced: install it again, or use the plain lock", ErrNothingChecked, name)
+	return f.reportUnfenced(ctx, err)
 }
 
 // reportUnused reports a hold that has fenced nothing.
@@ -69,10 +74,5 @@ func (f *Fences) reportUnused(ctx context.Context, held *hold.Hold) error {
 	}
 	err := fmt.Errorf("%w in the hold of %s. Its writes are not fenced if they use another pool or driver, "+
 		"run in another thread or without the hold's context, or are committed after the hold.", ErrNothingChecked, held.Name)
-	// Logged in both cases, because a deferred release cannot change an unnamed result.
-	warnOnce(ctx, err)
-	if f.requiresCheck {
-		return err
-	}
-	return nil
+	return f.reportUnfenced(ctx, err)
 }
