@@ -14,7 +14,7 @@ module Fencedlock
     # Yields a session without a transaction, and the TimeLimit of its call. It yields again, with another session, if the connection had been closed.
     def with_session(name, always_limited: false)
       limit = TimeLimit.new(name, applies: always_limited || any_connection_busy?)
-      as_writer { with_adapter(limit) { |adapter| yield session_of(adapter), limit } }
+      as_writer { with_adapter(limit) { |adapter| yield session_of(adapter), limit.on(adapter.fencedlock_session) } }
     end
 
     # This question needs no transaction of its own.

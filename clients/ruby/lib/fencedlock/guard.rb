@@ -51,7 +51,7 @@ module Fencedlock
     end
 
     # Returns the mode and the state. The work may be committed, so an error must not fail the hold.
-    # It always has a time limit, because transactions that wait for the lock may have all of a pooler's connections.
+    # Behind a pooler it always has a time limit, because transactions that wait for the lock may have all of the server connections.
     def end_hold(claims, has_succeeded)
       call(:end_hold, claims.join("\n"), has_succeeded).split
     rescue ActiveRecord::ActiveRecordError, Error, ThreadError => e

@@ -28,6 +28,12 @@ module Fencedlock
       answer == 'blocked' ? call(:begin_hold, name, [*arguments, true, pairs]) : answer
     end
 
+    # A pooler invents the process ID that the driver gets at login.
+    def direct?
+      @is_direct = select_value('SELECT pg_catalog.pg_backend_pid()') == @adapter.fencedlock_driver.backend_pid if @is_direct.nil?
+      @is_direct
+    end
+
     def install(sql)
       @adapter.execute(sql, Session::LABEL)
     end

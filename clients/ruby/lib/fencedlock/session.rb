@@ -26,6 +26,9 @@ module Fencedlock
 
     def begin_hold(*) = call
 
+    # True if the connection is known to reach its server without a pooler.
+    def direct? = false
+
     # Runs the script that installs a guard.
     def install(_sql); end
 

@@ -25,6 +25,11 @@ module Fencedlock
       !@deadline.nil?
     end
 
+    # The limit for a call on this session. Without a pooler, only a slow server can delay it, and the plain lock would not fail then.
+    def on(session)
+      applies? && run { session.direct? } ? TimeLimit.new(@name, applies: false) : self
+    end
+
     def run(&block)
       applies? ? Timeout.timeout((@deadline - TimeLimit.now).clamp(0.001..), Expired, &block) : yield
     rescue Expired

@@ -60,7 +60,9 @@ class ConnectionsTest < ActiveSupport::TestCase
 
   test 'an end that gets no answer outside a transaction releases the lock' do
     mutex = Mutex.new
-    stall = ->(*, payload) { Queue.new.pop if payload[:sql].include?('end_hold') }
+    # On PostgreSQL, a full pooler stalls the question whether a new connection is direct.
+    Item.connection_pool.flush!
+    stall = ->(*, payload) { Queue.new.pop if payload[:sql].include?(IS_POSTGRES ? 'pg_backend_pid' : 'end_hold') }
     ActiveSupport::Notifications.subscribed(stall, 'sql.active_record') { Timeout.timeout(30) { hold(mutex) { create('held') } } }
     assert_includes log, "was not recorded: the hold of #{REPORT} got no database connection"
 
