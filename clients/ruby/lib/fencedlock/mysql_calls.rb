@@ -45,10 +45,10 @@ module Fencedlock
       Guard.new(scope.lock.force_encoding(Encoding::UTF_8), Database.new(ActiveRecord::Base, @adapter.pool))
     end
 
-    def call_enter(claims)
+    def call_enter(claims, procedure = :enter)
       @sent = @entered = nil
       pin
-      @adapter.execute(format(MysqlCheck::ENTER, SqlText.mysql_literal(claims)), Session::LABEL)
+      @adapter.execute(format(MysqlCheck::CHECK, procedure, SqlText.mysql_literal(claims)), Session::LABEL)
     end
 
     # A multiplexing proxy does not see that `enter` sets the claim. After a SET, it lends the server connection to no other client.

@@ -5,11 +5,10 @@ module Fencedlock
   # one silently in a deadlock, a procedure or DDL.
   module MysqlCheck
     # It fails unless the session is in autocommit mode without a transaction, because 2 is no value of sql_notes. Otherwise it changes no setting.
-    SET_IF_IDLE = 'SET @fencedlock_claim = %<claims>s, @fencedlock_fresh_claim = %<claims>s, ' \
-                  'sql_notes = IF(@@autocommit /*M! AND NOT @@in_transaction */, @@sql_notes, 2) ' \
+    SET_IF_IDLE = 'SET @fencedlock_fresh_claim = %s, sql_notes = IF(@@autocommit /*M! AND NOT @@in_transaction */, @@sql_notes, 2) ' \
                   '/*!80000 , session_track_gtids = @@session.session_track_gtids */'
     # The library examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced.
-    ENTER = '/*M!110402 SET STATEMENT innodb_snapshot_isolation = 0 FOR */ CALL fencedlock.enter(%s)'
+    CHECK = '/*M!110402 SET STATEMENT innodb_snapshot_isolation = 0 FOR */ CALL fencedlock.%s(%s)'
     ENTER_EXISTS = "SELECT count(*) FROM information_schema.routines WHERE routine_schema = 'fencedlock' AND routine_name = 'enter'"
     NOT_IDLE = [1231, 1766].freeze
     UNSEEN_TRANSACTION = "this connection has autocommit off, or a transaction that Active Record did not begin: use Active Record's transaction API"
@@ -52,16 +51,13 @@ module Fencedlock
       @is_surely_open && @entered == claims && @sent == claims
     end
 
-    # `run_alone` removes the claims, which triggers still need if the caller has got the raw connection under them.
-    def run_checked(scopes, claims, kind, &statement)
-      return run_alone(claims, &statement) if kind == :plain && !@has_begun && claims != @raw_claims
-
-      with_check(scopes, claims) { kind == :call ? call_procedure(claims, &statement) : yield }
+    def run_checked(scopes, claims, sql, &statement)
+      with_check(scopes, claims) { text_kind(sql) == :call ? call_procedure(claims, &statement) : yield }
     end
 
     def with_check(scopes, claims, &statement)
       unless entered?(claims)
-        return in_own_transaction(claims, &statement) if !@is_surely_open && send_if_idle(claims)
+        return in_own_transaction(claims, &statement) if idle?(claims)
         raise Error, UNSEEN_TRANSACTION unless @has_begun
 
         enter_open_transaction(claims)
@@ -70,17 +66,14 @@ module Fencedlock
       send_statement(&statement)
     end
 
-    def send_if_idle(claims)
-      @sent = nil
-      execute_if_idle(format(SET_IF_IDLE, claims: SqlText.mysql_literal(claims)))
-    end
+    # `begin_checked` would commit an open transaction, so the server is asked unless the answer is known. The SET also does what `pin` does.
+    def idle?(claims)
+      return false if @is_surely_open
+      return true if @is_followed && !@has_begun
 
-    # `sql` is a SET, so it also does what `pin` does.
-    def execute_if_idle(sql)
-      @adapter.execute(sql, Session::LABEL)
-      @has_begun = false
+      @adapter.execute(format(SET_IF_IDLE, SqlText.mysql_literal(claims)), Session::LABEL)
+      @is_followed = !@is_exposed
       @is_pinned = true
-      true
     rescue ActiveRecord::StatementInvalid => e
       raise unless NOT_IDLE.include?(GuardErrors.code(e))
 
@@ -100,33 +93,29 @@ module Fencedlock
       enter_open_transaction(claims) unless tables_locked?(@scopes.all, claims)
     end
 
-    def enter(claims)
+    def enter(claims, procedure = :enter)
       reject_driver_reconnect
-      call_enter(claims)
+      call_enter(claims, procedure)
       @sent = @entered = claims
       @is_surely_open = !@has_raw_access
     end
 
+    # It ends by removing the claims, unless the caller has got the raw connection under them: triggers still need them then.
     def in_own_transaction(claims, &statement)
-      is_committed = false
-      @adapter.execute('BEGIN', Session::LABEL)
-      enter_own_transaction(claims)
-      send_statement(&statement).tap { is_committed = commit_own_transaction }
-    ensure
-      roll_back_own_transaction unless is_committed
-      forget_transaction
-    end
-
-    def enter_own_transaction(claims)
+      remaining = claims == @raw_claims ? claims : ''
       @has_begun = true
       @snapshot.begin_transaction('BEGIN', is_lazy: true)
-      sending { enter(claims) }
-    end
+      sending { enter(claims, :begin_checked) }
+      result = send_statement(&statement)
 
-    # It bypasses Active Record, whose later versions keep the row count of the last statement themselves.
-    def commit_own_transaction
-      keeping_counts { |driver| driver.query('COMMIT') }
-      true
+      # It bypasses Active Record, whose later versions keep the row count of the last statement themselves.
+      keeping_counts { |driver| driver.query(remaining.empty? ? 'CALL fencedlock.commit_checked()' : 'COMMIT') }
+      @sent = remaining
+      is_committed = true
+      result
+    ensure
+      roll_back_own_transaction(remaining) unless is_committed
+      forget_transaction
     end
 
     # Yields the driver's connection.
@@ -136,10 +125,14 @@ module Fencedlock
     end
 
     # Otherwise the connection's next user would continue the transaction.
-    def roll_back_own_transaction
-      @adapter.execute('ROLLBACK', Session::LABEL)
+    def roll_back_own_transaction(remaining)
+      @sent = nil
+      ['ROLLBACK', "SET @fencedlock_claim = #{SqlText.mysql_literal(remaining)}"].each { |sql| @adapter.execute(sql, Session::LABEL) }
+      @sent = remaining
     rescue ActiveRecord::ActiveRecordError
-      @adapter.disconnect!
+      nil
+    ensure
+      @adapter.disconnect! unless @sent
     end
 
     def enter_exists?

@@ -2,7 +2,6 @@
 
 require_relative 'fenced_session'
 require_relative 'sql_text'
-require_relative 'mysql_autocommit'
 require_relative 'mysql_calls'
 require_relative 'mysql_check'
 require_relative 'mysql_must_change'
@@ -14,7 +13,6 @@ require_relative 'mysql_text'
 module Fencedlock
   # On MySQL and MariaDB the claim outlives its transaction, and a refusal undoes only its statement. This class makes up for both.
   class MysqlSession < FencedSession
-    include MysqlAutocommit
     include MysqlCalls
     include MysqlCheck
     include MysqlMustChange
@@ -34,6 +32,10 @@ module Fencedlock
       # The value of @fencedlock_claim on the server, or nil if it is unknown.
       @sent = ''
       @is_pinned = false
+      # True if the session is known to be in autocommit mode, and to have no transaction but one whose BEGIN has passed this class.
+      @is_followed = false
+      # True once the application has got the driver's connection, which it may keep.
+      @is_exposed = false
       # The claims that were held at the last BEGIN. Active Record sends that only before a transaction's first statement.
       @claims_at_begin = ''
       # The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.
@@ -48,6 +50,7 @@ module Fencedlock
         has_succeeded = false
         super.tap { has_succeeded = true }
       ensure
+        @is_followed &&= has_succeeded && (label == TRANSACTION_LABEL || text_kind(sql) == :plain)
         has_succeeded && begins?(sql, label) ? follow_begin(sql, label) : follow_statement(sql, label, has_succeeded)
       end
     end
@@ -73,8 +76,8 @@ module Fencedlock
 
     # A needless SET would reset the driver's `affected_rows` and `last_id`.
     def prepare_raw_access
-      @has_raw_access = true
-      @is_surely_open = false
+      @has_raw_access = @is_exposed = true
+      @is_surely_open = @is_followed = false
       send_claims_for_raw_access if involved?
       @snapshot.start
     end
@@ -82,7 +85,7 @@ module Fencedlock
     def reset
       super
       @sent = nil unless @sent == ''
-      @is_pinned = false
+      @is_pinned = @is_followed = false
     end
 
     private
@@ -130,6 +133,12 @@ module Fencedlock
       send_claims_again(claims) unless claims == @sent
     end
 
+    # The caller of `raw_connection` may want the counts of the last statement, whose commit has removed the claim.
+    def send_claims_again(claims)
+      driver = @adapter.fencedlock_driver
+      driver.respond_to?(:fencedlock_keep_counts) ? driver.fencedlock_keep_counts { send_claims(claims) } : send_claims(claims)
+    end
+
     # The caller may write, so an open transaction keeps them.
     def scopes_for_raw_access
       scopes = scopes_for('')
@@ -141,7 +150,7 @@ module Fencedlock
     # Nothing may follow the statement, because Active Record reads the driver's `last_id` afterwards. The next statement removes the claim.
     def with_claims(scopes, sql, &statement)
       claims = Claims.text(scopes)
-      return run_checked(scopes, claims, text_kind(sql), &statement) if register_statement(scopes, claims, sql)
+      return run_checked(scopes, claims, sql, &statement) if register_statement(scopes, claims, sql)
 
       send_claims(claims) unless claims.empty? && @sent == ''
       claims.empty? ? yield : send_statement(&statement)

@@ -22,7 +22,7 @@ class CheckedTest < ActiveSupport::TestCase
   def checks(&block)
     statements = []
     ActiveSupport::Notifications.subscribed(->(*, payload) { statements << payload[:sql] }, /\A(sql.active_record|check.test)\z/, &block)
-    statements.grep(/fencedlock\.(enter|"lock:\h+:enter")/).size
+    statements.grep(/fencedlock\.(enter|begin_checked|"lock:\h+:enter")/).size
   end
 
   test 'a transaction is checked once, and again for a new claim' do
@@ -110,7 +110,7 @@ class CheckedTest < ActiveSupport::TestCase
     test 'a single statement leaves autocommit mode and no claim, however it ends' do
       raw = connection.raw_connection
       state = -> { raw.query('select @@autocommit, @fencedlock_claim', as: :array).first }
-      interrupt = ->(*, payload) { raise Interrupt if payload[:sql].include?('autocommit = IF') }
+      interrupt = ->(*, payload) { raise Interrupt if payload[:sql].include?('begin_checked') }
       hold do
         connection.execute(insert('held'))
         assert_equal [1, nil], state.call
@@ -134,6 +134,14 @@ class CheckedTest < ActiveSupport::TestCase
         raw = connection.raw_connection
         2.times { connection.execute(insert('held')) }
         refute_nil claim.call(raw)
+      end
+    end
+
+    test 'raw_connection keeps the claim for triggers after a refusal' do
+      after_takeover do
+        raw = connection.raw_connection
+        assert_raises(LOST) { connection.execute(insert('stale')) }
+        refute_nil raw.query('select @fencedlock_claim', as: :array).first.first
       end
     end
 
@@ -164,6 +172,7 @@ class CheckedTest < ActiveSupport::TestCase
       raw = connection.raw_connection
       ['begin', 'set autocommit = 0'].each do |statement|
         hold do
+          items.delete_all
           [statement, insert('undone')].each { |sql| raw.query(sql) }
           assert_includes assert_raises(Fencedlock::Error) { items.count }.message, 'transaction API'
         ensure
@@ -171,6 +180,21 @@ class CheckedTest < ActiveSupport::TestCase
         end
       end
       assert_empty rows
+    end
+
+    test 'a connection is asked for an unseen transaction only after a statement that may have begun one' do
+      ArchivedItem.establish_connection(:archive)
+      fresh = ArchivedItem.connection
+      questions = 0
+      count = ->(*, payload) { questions += 1 if payload[:sql].include?('@@autocommit') }
+      ActiveSupport::Notifications.subscribed(count, 'sql.active_record') { 2.times { hold { 2.times { fresh.execute(insert('held')) } } } }
+      assert_equal 1, questions
+
+      ['set autocommit = 0', insert('undone')].each { |sql| fresh.execute(sql) }
+      hold { assert_includes assert_raises(Fencedlock::Error) { fresh.execute(insert('later')) }.message, 'transaction API' }
+      assert_equal ['held'] * 4, notes
+    ensure
+      ArchivedItem.establish_connection(:archive)
     end
 
     test "the transaction's own isolation level decides whether its snapshot may be stale" do
