@@ -65,6 +65,36 @@ class ThreadsTest < ActiveSupport::TestCase
     timers.shutdown
   end
 
+  test 'a detached pool that a hold has started checks the jobs of that hold, and no others' do
+    jobs = Queue.new
+    results = Queue.new
+    submit = ->(&job) { (jobs << Fencedlock.inherit(&job)) && results.pop }
+    claim = hold do |fence|
+      Fencedlock.detach { Thread.new { while (job = jobs.pop) do results << job.call end }.abort_on_exception = true }
+      submit.call { write('held') } && fence.claim
+    end
+    take_over
+
+    submit.call { write('other') }
+    assert_equal [['held', claim], ['other', '']], rows
+  ensure
+    jobs.close
+  end
+
+  # It does all that a pool's thread does: it writes in the hold, waits at a Queue, and gets an item from outside after a clean end.
+  test "an abandoned thread stays checked after it has got another thread's item from a Queue" do
+    permits = Queue.new
+    started = Queue.new
+    thread = hold do
+      Thread.new { write('early') && started.close && permits.pop && assert_raises(LOST) { write('late') } }.tap { started.pop }
+    end
+    take_over
+
+    unrelated { permits << :permit }.join
+    thread.join
+    assert_equal ['early'], notes
+  end
+
   test 'detach ends with its block' do
     claim = hold { |fence| Fencedlock.detach { create('detached') } && create('held') && fence.claim }
     assert_equal [['detached', ''], ['held', claim]], rows
