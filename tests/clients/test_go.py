@@ -57,3 +57,16 @@ def test_the_application_switches_fencing_off(worker: Session, run: Run) -> None
     worker.ok("set-fencing", "off")
     assert message("off_refused", lock=REPORT) in worker.expect("error", "hold", "redis", REPORT, run.key)
     assert (worker.ok("hold", "redis", "test/unguarded", run.key), run.is_locked()) == ("", True)
+
+
+@pytest.mark.on_mysql
+@pytest.mark.parametrize("guard", ["checked"])
+@pytest.mark.parametrize("access", ["sql-mysql"])
+def test_a_second_pool_tells_an_outdated_guard_from_none(worker: Session, run: MySqlRun) -> None:
+    """The pool has issued no claim, so its server need not have a guard."""
+    worker.ok("claim", run.take().encode().hex())
+    with run.without_routines("begin_checked", "commit_checked"):
+        assert "the guard is outdated" in worker.expect("error", "exec", run.insert("outdated"))
+    with run.without_routines("begin_checked", "commit_checked", "enter"):
+        worker.ok("exec", run.insert("unguarded"))
+    assert run.notes() == ["unguarded"]
