@@ -86,7 +86,6 @@ module Fencedlock
     end
 
     def scopes_for(sql)
-      check_statement(sql)
       Claims.note_statement
       @adapter.materialize_transactions
       in_transaction? ? @scopes.join : @scopes.clear

@@ -10,6 +10,7 @@ module Fencedlock
   class ForeignTransaction
     # PostgreSQL rejects a savepoint outside a transaction, and MySQL its release.
     NO_TRANSACTION = ['25P01', 1305].freeze
+    NOT_BEGUN = 'check needs an open transaction: begin one first, and pass a function that runs SQL on its connection'
     ENDED_EARLY = 'the transaction ended inside check, so its later statements were not fenced: ' \
                   "commit after check. On MySQL, also remove DDL and LOCK TABLES from the block, and let a deadlock's error leave it"
 
@@ -26,21 +27,16 @@ module Fencedlock
     private
 
     def require_transaction
-      @run.call('SAVEPOINT fencedlock_check')
-      @run.call('RELEASE SAVEPOINT fencedlock_check')
-    rescue StandardError => e
-      raise unless NO_TRANSACTION.include?(GuardErrors.code(e))
-
-      raise Error, 'check needs an open transaction: begin one first, and pass a function that runs SQL on its connection'
+      ['SAVEPOINT fencedlock_check', 'RELEASE SAVEPOINT fencedlock_check'].each { |sql| require_open(sql, NOT_BEGUN) }
     end
 
-    # The check ends with the transaction. `test` needs a savepoint or a setting that ends with it too.
-    def require_same_transaction(test)
+    # `test` fails if there is no transaction, or if a savepoint or a setting has ended with an earlier one.
+    def require_open(test, message)
       @run.call(test)
     rescue StandardError => e
       raise unless NO_TRANSACTION.include?(GuardErrors.code(e))
 
-      raise Error, ENDED_EARLY
+      raise Error, message
     end
 
     # The claims end with the transaction.
@@ -60,7 +56,7 @@ module Fencedlock
         has_failed = true
         raise
       ensure
-        require_same_transaction(format(REQUIRE_CLAIMS, SqlText.postgres_literal(claims))) unless has_failed
+        require_open(format(REQUIRE_CLAIMS, SqlText.postgres_literal(claims)), ENDED_EARLY) unless has_failed
       end
     end
 
@@ -89,7 +85,7 @@ module Fencedlock
           raise MysqlConflict.stale_snapshot(e, claims, marks_fresh: false, &@run) || e
         ensure
           finish(claims, failure, has_entered)
-          require_same_transaction("RELEASE #{@savepoint}") if @savepoint && !failure
+          require_open("RELEASE #{@savepoint}", ENDED_EARLY) if @savepoint && !failure
         end
       end
 

@@ -94,8 +94,6 @@ module Fencedlock
       super || @sent != ''
     end
 
-    def check_statement(_sql); end
-
     def held_claims
       Claims.text(@scopes.all | Claims.scopes)
     end

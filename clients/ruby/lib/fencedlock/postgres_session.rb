@@ -39,11 +39,11 @@ module Fencedlock
 
     private
 
-    def check_statement(sql)
-      return if Claims.text(Claims.scopes).empty?
-
-      code = SqlText.code(sql)
+    def scopes_for(sql)
+      code = Claims.text(Claims.scopes).empty? ? '' : SqlText.code(sql)
       raise Error, TEXT_DROPS_CLAIM if SqlText::DROPS_CLAIM.match?(code) || SqlText.continues_after_ending?(code)
+
+      super
     end
 
     # It also applies after the hold, while the transaction keeps the claim.
