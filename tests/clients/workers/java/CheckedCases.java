@@ -1,5 +1,7 @@
 import dev.fencedlock.Fence;
 import dev.fencedlock.FencedDataSource;
+import dev.fencedlock.Fences;
+import dev.fencedlock.Fencing;
 import dev.fencedlock.NothingCheckedException;
 import dev.fencedlock.SqlRunner;
 import dev.fencedlock.StaleSnapshotException;
@@ -160,6 +162,40 @@ public final class CheckedCases extends Cases {
             assertLost(fence::close);
         }
         assertEquals("2", execute(pool, "select count(*) from items where run = '" + key + "'"));
+    }
+
+    public void onMySqlASingleStatementKeepsItsResults() throws Exception {
+        Statement statement = closeLater(dataSource.getConnection()).createStatement();
+        hold(key);
+        assertEquals(1, statement.executeUpdate(insert("held"), Statement.RETURN_GENERATED_KEYS));
+        ResultSet keys = statement.getGeneratedKeys();
+        keys.next();
+        assertEquals(execute(pool, "select id from items where run = '" + key + "'"), keys.getString(1));
+        assertEquals(keys.getString(1), execute(statement.getConnection(), "select last_insert_id()"));
+    }
+
+    /** After an error or a ping, a driver does not know whether a transaction is open. */
+    public void onMySqlASingleStatementNeverCommitsATransactionFromText() throws Exception {
+        Connection connection = closeLater(new FencedDataSource(unpooled()).getConnection());
+        Step[] interludes = {() -> {}, () -> connection.isValid(0), () -> assertThrows(SQLException.class, () -> execute(connection, "select * from missing"))};
+        for (Step interlude : interludes) {
+            execute(connection, "start transaction");
+            execute(connection, insert("uncommitted"));
+            interlude.run();
+            Fence fence = hold(key);
+            assertContains("begun with SQL text", assertThrows(SQLException.class, () -> execute(connection, insert("held"))));
+            fence.close();
+            execute(connection, "rollback");
+        }
+        assertRows();
+    }
+
+    public void fencingOffNeverCommitsTheCallersTransaction() throws Exception {
+        DataSource single = new FencedDataSource(new SingleConnectionDataSource(closeLater(unpooled().getConnection()), true));
+        execute(begin(single), insert("uncommitted"));
+        SQLException error = assertThrows(SQLException.class, () -> new Fences(single, Fencing.OFF).hold("test/unguarded", key, FREE));
+        assertContains("the caller's open transaction", error);
+        assertRows();
     }
 
     public void onPostgresASpareConnectionIsReusedReplacedAndClosed() throws Exception {

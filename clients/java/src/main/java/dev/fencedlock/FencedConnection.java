@@ -37,7 +37,7 @@ final class FencedConnection {
         this.managed = managed;
         unfenced = new UnfencedReview(connection);
         // HikariCP does not take part in JTA.
-        isLocal = connection.getClass().getName().startsWith("com.zaxxer.hikari.");
+        isLocal = Drivers.isOfHikari(connection);
         borrower = BorrowedConnections.ofThisThread().add(this);
         Scope own = Fence.scope();
         if (!own.claims.isEmpty() && isInManualMode()) {

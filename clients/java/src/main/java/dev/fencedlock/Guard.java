@@ -54,9 +54,10 @@ final class Guard {
 
     private Answer beginHold(String name, TimeLimit limit, String[] arguments) throws SQLException {
         return run(name, limit, connection -> {
-            Transactions.Work<Answer> take = () -> call(connection, name, Postgres.beginHold(name, !limit.isSet()), MySql.BEGIN_HOLD, arguments);
             // MySQL's guard cannot tell in advance that the take will wait.
-            Answer answer = Server.of(connection) == Server.MYSQL ? take.run() : limit.forAnswer(connection, take);
+            TimeLimit ofTake = Server.of(connection) == Server.MYSQL ? TimeLimit.NONE : unlessDirect(limit, connection);
+            String postgres = Postgres.beginHold(name, !ofTake.isSet());
+            Answer answer = ofTake.forAnswer(connection, () -> call(connection, name, postgres, MySql.BEGIN_HOLD, arguments));
 
             if (Claims.isChecked(answer.words[answer.words.length - 1])) {
                 KnownGuards.add(connection, name);
@@ -70,7 +71,7 @@ final class Guard {
         String name = holds.get(0).lock;
         String claims = holds.stream().map(hold -> hold.claim).collect(Collectors.joining("\n"));
         try {
-            // Transactions that wait for the lock may have all connections, so this call always has a limit.
+            // Transactions that wait for the lock may have all connections, so this call has a limit outside a transaction too.
             return ask(name, new TimeLimit(name), Postgres.endHold(name), MySql.END_HOLD, claims, hasSucceeded ? "1" : "0");
         } catch (SQLException | RuntimeException unanswered) {
             Log.warnOnce("the end of a hold of " + name + " did not reach the guard, so its leftover work stays checked");
@@ -120,7 +121,12 @@ final class Guard {
     /** Throws unless the lock has no enforcing guard. Returns the kind of the server. */
     Server permitFencingOff(String name) throws SQLException {
         TimeLimit limit = connections.newLimit(name);
-        return connections.run(limit, true, connection -> FencingOff.permit(connection, name, limit));
+        return connections.run(limit, true, connection -> {
+            if (Server.of(connection) != Server.OTHER) {
+                rejectCallersTransaction(connection);
+            }
+            return FencingOff.permit(connection, name, unlessDirect(limit, connection));
+        });
     }
 
     /** Runs work that must not be repeated in a transaction of its own, at READ COMMITTED on PostgreSQL. */
@@ -128,10 +134,11 @@ final class Guard {
         TimeLimit limit = connections.newLimit(name);
         return connections.run(limit, false, connection -> {
             rejectCallersTransaction(connection);
+            TimeLimit ofStart = unlessDirect(limit, connection);
             return Transactions.run(connection, () -> {
                 if (Server.of(connection) == Server.POSTGRES) {
                     // A pooler assigns its connection for the first statement.
-                    limit.forAnswer(connection, () -> Transactions.execute(connection, Postgres.READ_COMMITTED));
+                    ofStart.forAnswer(connection, () -> Transactions.execute(connection, Postgres.READ_COMMITTED));
                 }
                 return work.on(connection);
             });
@@ -149,7 +156,14 @@ final class Guard {
     }
 
     private Answer ask(String name, TimeLimit limit, String postgres, String mySql, String... arguments) throws SQLException {
-        return run(name, limit, connection -> limit.forAnswer(connection, () -> call(connection, name, postgres, mySql, arguments)));
+        return run(name, limit, connection -> unlessDirect(limit, connection).forAnswer(connection, () -> call(connection, name, postgres, mySql, arguments)));
+    }
+
+    /** Without a pooler, a late answer means only that the server is slow, which the plain lock would tolerate. */
+    private static TimeLimit unlessDirect(TimeLimit limit, Connection connection) throws SQLException {
+        boolean isDirect = limit.isSet()
+            && Drivers.isDirect(connection, () -> limit.forAnswer(connection, () -> callPostgres(connection, Postgres.PROCESS_ID)));
+        return isDirect ? TimeLimit.NONE : limit;
     }
 
     private <T> T run(String name, TimeLimit limit, TakeConnections.Use<T> use) throws SQLException {

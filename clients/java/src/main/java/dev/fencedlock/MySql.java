@@ -31,9 +31,12 @@ final class MySql {
     /** MySQL's answer to {@link #setFreshClaim} inside a transaction. */
     static final int IN_TRANSACTION = 1766;
 
-    /** Ends the transaction of {@link #tryBegin}. It commits. */
-    static final String COMMIT_AND_REMOVE_CLAIM = "set @fencedlock_claim = null, autocommit = 1";
+    /** These end the transaction of {@link #beginChecked}. The commit also removes the claim. */
+    static final String COMMIT_CHECKED = "call fencedlock.commit_checked()";
+    static final String ROLLBACK_CHECKED = "rollback and no chain no release";
 
+    /** For a caller that examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced. */
+    private static final String WITHOUT_CONFLICT = "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ ";
     private static final int WRONG_VALUE = 1231;
     /** The URL of a driver that keeps one session, whatever its autocommit mode. */
     private static final Pattern ONE_SESSION = Pattern.compile("(?is)(?!.*autoReconnect)jdbc:(mysql|mariadb)://[^,/?]*([/?].*)?");
@@ -57,9 +60,13 @@ final class MySql {
         return "call fencedlock.enter(" + literal(claims) + ")";
     }
 
-    /** For a caller that examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced. */
     static String enterWithoutConflict(Set<String> claims) {
-        return "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ " + enter(claims);
+        return WITHOUT_CONFLICT + enter(claims);
+    }
+
+    /** Begins a transaction and enters. It would commit an open one. */
+    static String beginChecked(Set<String> claims) {
+        return WITHOUT_CONFLICT + "call fencedlock.begin_checked(" + literal(claims) + ")";
     }
 
     /** Calls {@code enter}, which sets the session's claim. Returns false if this user has no such routine. */
@@ -114,7 +121,8 @@ final class MySql {
 
     /** Undoes {@link #addClaim}. */
     static String removeClaim(Set<String> claims) {
-        return "set @fencedlock_claim = nullif(left(cast(@fencedlock_claim as binary), length(@fencedlock_claim) - " + (bytes(claims).length + 1) + "), '')";
+        int added = String.join("\n", claims).getBytes(StandardCharsets.UTF_8).length + 1;
+        return "set @fencedlock_claim = nullif(left(cast(@fencedlock_claim as binary), length(@fencedlock_claim) - " + added + "), '')";
     }
 
     /**
@@ -163,20 +171,6 @@ final class MySql {
         return ONE_SESSION.matcher(String.valueOf(connection.getMetaData().getURL())).matches();
     }
 
-    /** Leaves autocommit mode and marks the claims as fresh. If a transaction is open, it changes nothing and returns false: 2 is no value of autocommit. */
-    static boolean tryBegin(Connection connection, Set<String> claims) throws SQLException {
-        try {
-            Transactions.execute(connection, "set @fencedlock_fresh_claim = " + literal(claims) + ", autocommit = if(false /*M! or @@in_transaction */, 2, 0) "
-                + "/*!80000 , session_track_gtids = @@session.session_track_gtids */");
-            return true;
-        } catch (SQLException error) {
-            if (error.getErrorCode() != IN_TRANSACTION && error.getErrorCode() != WRONG_VALUE) {
-                throw error;
-            }
-            return false;
-        }
-    }
-
     /** Ending the session also rolls back and removes the claim. */
     static void executeOrAbort(Connection connection, String sql) throws SQLException {
         try {
@@ -206,10 +200,6 @@ final class MySql {
     /** Hexadecimal depends on neither the character set nor the SQL mode. */
     static String literal(Set<String> claims) {
         return claims.isEmpty() ? "null" : "x'" + Hex.ofText(String.join("\n", claims)) + "'";
-    }
-
-    private static byte[] bytes(Set<String> claims) {
-        return String.join("\n", claims).getBytes(StandardCharsets.UTF_8);
     }
 
     /** Only the message tells this refusal from the others with its SQLSTATE. */

@@ -9,6 +9,7 @@ import java.sql.Statement;
 import java.util.Collections;
 import java.util.List;
 import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.regex.Pattern;
 
 /** Keeps each statement under a checked claim in a transaction that has called {@code fencedlock.enter}, on one borrowed connection. */
@@ -18,6 +19,8 @@ final class MySqlEntry {
     private static final int NO_SUCH_SAVEPOINT = 1305;
     private static final Pattern LOCK_TABLES = Pattern.compile("(?i)\\block\\s+tables?\\b");
     private static final Pattern UNLOCK_TABLES = Pattern.compile("(?i)\\bunlock\\s+tables?\\b");
+    /** The drivers' connections that are pinned for all their borrowers. */
+    private static final Set<Connection> PINNED = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
     private final Connection connection;
     private final Runnable noteClaimRemoved;
@@ -31,7 +34,7 @@ final class MySqlEntry {
     private SQLException failure;
     /** The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that. */
     private Set<String> tablesLockedUnder = Collections.emptySet();
-    /** True once a SET has done what {@link MySql#pin} does. A pool may reset the session between two borrowers, which undoes that. */
+    /** True once a SET has done what {@link MySql#pin} does. */
     private boolean isPinned;
 
     MySqlEntry(Connection connection, Runnable noteClaimRemoved) {
@@ -62,14 +65,10 @@ final class MySqlEntry {
         }
         boolean staysEntered = false;
         try {
-            if (effect == Effect.NONE && sql.size() == 1 && mayBeginWithText(statement) && MySql.tryBegin(connection, scope.claims)) {
-                isPinned = true;
-                return executeAndCommit(scope, statement, call);
-            }
             boolean mayEnd = effect == Effect.MAY_END || effect == Effect.CALLS;
             Transactions.Work<Object> work = mayEnd && !isStreamed(statement) ? () -> callProcedure(scope, call) : call;
             if (effect.needsEntry() && !enterTransaction(scope)) {
-                return executeAlone(scope, statement, work);
+                return executeAlone(scope, statement, effect == Effect.NONE && sql.size() == 1, work);
             }
             Object result = work.run();
             // After an error, such as a deadlock, the server may have rolled back.
@@ -113,7 +112,10 @@ final class MySqlEntry {
         }
 
         boolean isAutoCommit = connection.getAutoCommit();
-        if (!isAutoCommit && !fresh.containsAll(scope.claims) && MySql.isMariaDb(connection) && pinUnlessSnapshot(scope)) {
+        if (isAutoCommit && managed == null && Drivers.isOutsideTransaction(connection)) {
+            return false;
+        }
+        if (!isAutoCommit && !fresh.containsAll(scope.claims) && (MySql.isMariaDb(connection) ? pinUnlessSnapshot(scope) : seemsOpenWithoutSnapshot())) {
             fresh = scope.claims;
         }
         if (isAutoCommit || !fresh.containsAll(scope.claims)) {
@@ -177,38 +179,15 @@ final class MySqlEntry {
         return statement != null && statement.getFetchSize() < 0;
     }
 
-    /** Whether a statement in autocommit mode can get its transaction without the driver's API, which needs three more round trips. */
-    private boolean mayBeginWithText(Statement statement) throws SQLException {
-        return connection.getAutoCommit() && managed == null && tablesLockedUnder.isEmpty() && !isStreamed(statement) && MySql.keepsSession(connection);
-    }
-
-    /** Follows {@link MySql#tryBegin}. The pool does not know of that transaction, so it must end here, if necessary with the session. */
-    private Object executeAndCommit(Scope scope, Statement statement, Transactions.Work<Object> call) throws SQLException {
-        try {
-            enter(scope);
-            Object result = Transactions.withoutCursor(statement, call);
-            Transactions.execute(connection, MySql.COMMIT_AND_REMOVE_CLAIM);
-            noteClaimRemoved.run();
-            return result;
-        } catch (SQLException | RuntimeException | Error error) {
-            try {
-                // If the rollback fails, the session has ended, and nothing is left to commit.
-                MySql.executeOrAbort(connection, "rollback");
-                MySql.executeOrAbort(connection, MySql.COMMIT_AND_REMOVE_CLAIM);
-            } catch (SQLException broken) {
-                error.addSuppressed(broken);
-            }
-            throw error;
-        } finally {
-            endTransaction();
-        }
-    }
-
-    private Object executeAlone(Scope scope, Statement statement, Transactions.Work<Object> call) throws SQLException {
+    /** Gives a transaction to a statement in autocommit mode. {@code isPlain} is true for one statement that cannot end it. */
+    private Object executeAlone(Scope scope, Statement statement, boolean isPlain, Transactions.Work<Object> call) throws SQLException {
         if (isStreamed(statement)) {
             throw new SQLNonTransientException("a streamed result needs a transaction in this hold: call setAutoCommit(false) first");
         }
         try {
+            if (isPlain && managed == null && MySql.keepsSession(connection)) {
+                return Transactions.withoutCursor(statement, () -> betweenProcedures(scope, call));
+            }
             return Transactions.around(connection, statement, () -> {
                 enter(scope);
                 return call.run();
@@ -218,20 +197,56 @@ final class MySqlEntry {
         }
     }
 
+    /** It is cheaper than the driver's API. The pool does not know of this transaction, so it must end here, if necessary with the session. */
+    private Object betweenProcedures(Scope scope, Transactions.Work<Object> call) throws SQLException {
+        try {
+            enterWith(scope, MySql.beginChecked(scope.claims));
+            Object result = call.run();
+            Transactions.execute(connection, MySql.COMMIT_CHECKED);
+            noteClaimRemoved.run();
+            return result;
+        } catch (SQLException | RuntimeException | Error error) {
+            try {
+                MySql.executeOrAbort(connection, MySql.ROLLBACK_CHECKED);
+            } catch (SQLException broken) {
+                error.addSuppressed(broken);
+            }
+            throw error;
+        }
+    }
+
     private void enter(Scope scope) throws SQLException {
+        enterWith(scope, MySql.enterWithoutConflict(scope.claims));
+    }
+
+    private void enterWith(Scope scope, String sql) throws SQLException {
         scope.markChecked();
         try {
-            if (!isPinned) {
-                MySql.pin(connection);
-                isPinned = true;
-            }
-            Transactions.execute(connection, MySql.enterWithoutConflict(scope.claims));
+            pin();
+            Transactions.execute(connection, sql);
         } catch (SQLException error) {
             failure = error;
             throw error;
         }
         failure = null;
         entered = scope.claims;
+    }
+
+    /** Another pool than HikariCP may reset the session between two borrowers, which undoes the pin. */
+    private void pin() throws SQLException {
+        Connection lasting = Drivers.isOfHikari(connection) && MySql.keepsSession(connection) ? connection.unwrap(Connection.class) : null;
+        if (!isPinned && !PINNED.contains(lasting)) {
+            MySql.pin(connection);
+        }
+        isPinned = true;
+        if (lasting != null) {
+            PINNED.add(lasting);
+        }
+    }
+
+    /** Below REPEATABLE READ it does not matter whether a transaction is open, so the hint only decides which question comes first. */
+    private boolean seemsOpenWithoutSnapshot() throws SQLException {
+        return managed == null && Drivers.seemsInTransaction(connection) && connection.getTransactionIsolation() < Connection.TRANSACTION_REPEATABLE_READ;
     }
 
     private boolean pinUnlessSnapshot(Scope scope) throws SQLException {

@@ -143,7 +143,13 @@ final class MySqlSession implements Session {
     /** The next borrower may bypass the proxies, so the claim must be gone before the connection returns to the pool. */
     @Override
     public void removeClaim() throws SQLException {
-        MySql.executeOrAbort(connection, MySql.setClaim(Collections.emptySet()));
+        String sql = MySql.setClaim(Collections.emptySet());
+        try {
+            // HikariCP would send a ROLLBACK after a statement that it has seen, although this one begins no transaction.
+            Transactions.execute(Drivers.isOfHikari(connection) ? connection.unwrap(Connection.class) : connection, sql);
+        } catch (SQLException failed) {
+            MySql.executeOrAbort(connection, sql);
+        }
         mayHaveClaim = false;
     }
 

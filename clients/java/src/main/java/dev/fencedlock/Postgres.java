@@ -13,6 +13,7 @@ import java.util.regex.Pattern;
 /** Everything that is specific to PostgreSQL: statements, SQLSTATEs, and the statements that cannot carry a claim. */
 final class Postgres {
     static final String READ_COMMITTED = "set transaction isolation level read committed";
+    static final String PROCESS_ID = "select pg_catalog.pg_backend_pid()";
     /** True if a take would wait for a transaction that has this claim. */
     static final String IS_KEY_LOCKED = "select exists (select from pg_catalog.pg_locks where locktype = 'advisory' and mode = 'ShareLock' and granted "
         + "and objsubid = 1 and (classid::bigint << 32 | objid::bigint) = pg_catalog.hashtextextended(?, 0))::text";
