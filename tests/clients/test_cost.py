@@ -12,9 +12,9 @@ from test_checked import ON_MYSQL, assert_a_take_waits_for_the_commit, notes
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
-MAX_STATEMENTS = 16
+MAX_STATEMENTS = 13
 # The integrations that need more, each with its own limit. That limit also applies to the oldest version of its driver.
-MORE_STATEMENTS: dict[str, int] = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 37, "sqlalchemy-pymysql": 37, "sql-mysql": 18}
+MORE_STATEMENTS: dict[str, int] = {"sqlalchemy-mysqlclient": 33, "sqlalchemy-pymysql": 33, "sql-mysql": 15}
 
 guard = fixtures.each_of(["checked"])
 

@@ -18,10 +18,6 @@ LIMITS = {
     **dict.fromkeys(["asyncpg", "sqlalchemy-asyncpg"], replace(ON_POSTGRES, each_autocommit_write=2, each_autocommit_read=2)),
     # database/sql cannot join a COMMIT to a query.
     "sql": replace(ON_POSTGRES, each_autocommit_read=2),
-    # MySQL 8 shows an open transaction only by an error, so its isolation level and the pin are two more statements.
-    "jdbc-mariadb": replace(ON_MYSQL, hold_inside_transaction=8),
-    # Connector/J also sends HikariCP's ROLLBACK after the claim is cleared.
-    "jdbc-mysql": replace(ON_MYSQL, transaction_of_one_write=7, transaction_of_many_writes=7, hold_inside_transaction=9),
 }
 
 guard = fixtures.checked_guard
