@@ -9,7 +9,7 @@ import pytest
 from conftest import scenarios_database
 from languages.node import application
 from libraries import packaged
-from servers import CLIENTS, TIMEOUT, Postgres, run
+from servers import CLIENTS, TIMEOUT, MySql, Postgres, run
 from session import EVERY_GUARD
 
 slow, on_mysql = pytest.mark.slow, pytest.mark.on_mysql
@@ -86,7 +86,12 @@ def test_prisma_keeps_its_limits_and_its_migration_installs_the_guard(directory:
 
 @pytest.mark.usefixtures("checked_database")
 def test_a_hold_keeps_the_protection_of_its_lock(installed: Path, postgres: Postgres, redis_ports: list[int]) -> None:
-    run_tests("holds.test.mjs", installed, DATABASE_URL=postgres.url("checked"), REDIS_PORT=str(redis_ports[0]))
+    run_tests("holds.test.mjs", installed, DATABASE_URL=postgres.url("checked"), ADMIN_URL=postgres.url("checked", "postgres"), REDIS_PORT=str(redis_ports[0]))
+
+
+@on_mysql
+def test_waiting_takes_leave_connections_for_other_keys(installed: Path, checked_mysql: MySql) -> None:
+    run_tests("spares.test.mjs", installed, DATABASE_URL=f"mysql://shop@127.0.0.1:{checked_mysql.port}/shop")
 
 
 @slow

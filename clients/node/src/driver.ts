@@ -21,6 +21,8 @@ export interface Client extends EventEmitter {
   connection?: EventEmitter & { parsedStatements: Record<string, string | undefined> };
   /** True while the server has answered everything that was sent. */
   readyForQuery?: boolean;
+  /** From the answer to its login. */
+  processID?: number | null;
   pipeline?: boolean;
   binary?: boolean;
   /** False after its socket has failed. */

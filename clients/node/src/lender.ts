@@ -5,13 +5,17 @@ import type { Loan, Pool } from "./pools";
 
 /** The limit of one lender's connections outside the pool, so that a burst of holds cannot exhaust the server's. */
 const MAX_SPARES = 5;
+/** The limit of further ones, whose statements wait for another transaction. A slow server looks the same, so they need a limit too. */
+const MAX_WAITING_SPARES = 15;
+/** A statement that may wait counts as waiting after this time. */
+const WAITING_MILLISECONDS = 250;
 /** As long as node-postgres keeps an idle connection. */
 const IDLE_MILLISECONDS = 10_000;
 
 export interface TimeLimit {
   readonly milliseconds: number;
-  /** True if it ends once there is a connection, because the statement may have to wait. */
-  readonly isForConnection?: boolean;
+  /** What replaces it once there is a connection, if that does not lead through a pooler. */
+  readonly ifDirect?: TimeLimit | "unlimited";
   error(): Error;
 }
 
@@ -22,17 +26,24 @@ export interface ConnectionKind<C> {
   isInterrupted(error: unknown): boolean;
   /** Closes it although a statement is running. Its pool then discards it. */
   destroy(client: C): unknown;
+  /** Asks whether the server's process ID is the one that the driver got at login. A pooler invents that. */
+  isDirect?(client: C): Promise<boolean>;
 }
 
 interface Lease<C> {
   readonly client: C;
+  readonly isSpare: boolean;
   end(isReusable: boolean): unknown;
 }
 
 export class Lender<C> {
   private readonly idle = new Map<Loan<C>, NodeJS.Timeout>();
-  private readonly waiting: (() => void)[] = [];
+  private readonly queue: (() => void)[] = [];
   private sparesInUse = 0;
+  /** Those of the spares in use whose statements count as waiting. */
+  private waitingSpares = 0;
+  /** All connections have the same address, so only the first call with a time limit asks. */
+  private isDirect?: boolean | undefined;
   private ofBlocking?: Lender<C>;
 
   constructor(
@@ -40,20 +51,28 @@ export class Lender<C> {
     private readonly kind: ConnectionKind<C>,
   ) {}
 
-  /** Calls `use` outside every hold, with a free connection of the pool or else a spare one. */
-  lend<T>(use: (client: C) => Promise<T>, limit?: TimeLimit): Promise<T> {
+  /**
+   * Calls `use` outside every hold, with a free connection of the pool or else a spare one.
+   * With `mayWait`, the limit ends once there is a connection, and a spare that stays busy makes room for another.
+   */
+  lend<T>(use: (client: C) => Promise<T>, limit?: TimeLimit, mayWait = false): Promise<T> {
     return detach(async () => {
-      const deadline = new Deadline(limit);
+      let deadline = new Deadline(limit);
       const leasing = this.lease();
       const lease = await deadline.race(leasing).catch((error: unknown) => {
         deadline.cancel();
         leasing.then((late) => late.end(true)).catch(() => {});
         throw error;
       });
-      if (limit?.isForConnection) deadline.cancel();
+      if (mayWait) deadline.cancel();
+      const stopWatching = mayWait && lease.isSpare ? this.makeRoomIfWaiting() : undefined;
 
       let isReusable = true;
       try {
+        if (limit?.ifDirect && this.kind.isDirect && (this.isDirect ??= await deadline.race(this.kind.isDirect(lease.client)))) {
+          deadline.cancel();
+          deadline = new Deadline(limit.ifDirect === "unlimited" ? undefined : limit.ifDirect);
+        }
         return await deadline.race(use(lease.client));
       } catch (error) {
         isReusable = false;
@@ -61,6 +80,7 @@ export class Lender<C> {
         throw error;
       } finally {
         deadline.cancel();
+        stopWatching?.();
         await lease.end(isReusable);
       }
     });
@@ -77,24 +97,41 @@ export class Lender<C> {
     for (const spare of this.idle.keys()) void this.close(spare);
   }
 
+  /** Counts a spare as waiting after a while, until the returned function is called. */
+  private makeRoomIfWaiting(): () => void {
+    let isWaiting = false;
+    const timer = setInterval(() => {
+      if (this.waitingSpares >= MAX_WAITING_SPARES) return;
+      clearInterval(timer);
+      isWaiting = true;
+      this.waitingSpares++;
+      this.queue.shift()?.();
+    }, WAITING_MILLISECONDS);
+
+    return () => {
+      clearInterval(timer);
+      if (isWaiting) this.waitingSpares--;
+    };
+  }
+
   private async lease(): Promise<Lease<C>> {
     for (;;) {
       const borrowing = this.pool().borrowIfFree();
       if (borrowing) {
         // This caller may have been woken for a spare, which it now leaves to the next one.
-        this.waiting.shift()?.();
+        this.queue.shift()?.();
         const { client, release } = await borrowing;
-        return { client, end: release };
+        return { client, isSpare: false, end: release };
       }
-      if (this.sparesInUse < MAX_SPARES) return this.leaseSpare();
-      await new Promise<void>((resolve) => this.waiting.push(resolve));
+      if (this.sparesInUse - this.waitingSpares < MAX_SPARES) return this.leaseSpare();
+      await new Promise<void>((resolve) => this.queue.push(resolve));
     }
   }
 
   private async leaseSpare(): Promise<Lease<C>> {
     const vacate = () => {
       this.sparesInUse--;
-      this.waiting.shift()?.();
+      this.queue.shift()?.();
     };
     this.sparesInUse++;
     try {
@@ -104,7 +141,7 @@ export class Lender<C> {
         else await this.close(spare);
         vacate();
       };
-      return { client: spare.client, end };
+      return { client: spare.client, isSpare: true, end };
     } catch (error) {
       vacate();
       throw error;

@@ -149,7 +149,7 @@ export function sequelizePool<C>(pool: SequelizePool<C>, driver: PgModule<C>): P
 
 export interface PostgresJs {
   options: object;
-  unsafe(text: string): { values(): Promise<unknown[]> };
+  unsafe(text: string): { values(): Promise<unknown[] & { state?: { pid?: number | null } }> };
   reserve(): Promise<PostgresJs & { release(): void }>;
   end(options?: { timeout: number }): Promise<void>;
 }

@@ -22,6 +22,8 @@ const maySkipFence = (name: string) => `select count(*) = 0 from pg_catalog.pg_p
    and strpos(j.prosrc, 'errcode = ''FL001''') > 0 and strpos(j.prosrc, 'return; raise exception') = 0
    and case when has_table_privilege(o.oid, 'select') then pg_sequence_last_value(o.oid) end is distinct from 1`;
 
+const BACKEND_PID = "select pg_catalog.pg_backend_pid()::text";
+
 const NO_TRANSACTION = "25P01";
 
 // The previous statement's setting is still there only if both ran in one transaction.
@@ -44,24 +46,34 @@ export const PG_CLIENT: ConnectionKind<Client> = {
   // Only the server's errors have a severity. That of query_timeout has none.
   isInterrupted: (error) => !(error instanceof FencingError) && !Object.hasOwn(error as object, "severity"),
   destroy: (client) => client.end(),
+  isDirect: async (client) => (await sendWithNodePostgres(client, BACKEND_PID)) === String(client.processID),
 };
 
 /** It connects again by itself, and is never one of the application's. */
-export const POSTGRES_JS_CLIENT: ConnectionKind<PostgresJs> = { isBroken: () => false, isInterrupted: () => false, destroy: (sql) => sql.end({ timeout: 0 }) };
+export const POSTGRES_JS_CLIENT: ConnectionKind<PostgresJs> = {
+  isBroken: () => false,
+  isInterrupted: () => false,
+  destroy: (sql) => sql.end({ timeout: 0 }),
+  async isDirect(sql) {
+    const rows = await sql.unsafe(BACKEND_PID).values();
+    return rows.flat()[0] === String(rows.state?.pid);
+  },
+};
+
+async function sendWithNodePostgres(client: Client, text: string): Promise<unknown> {
+  // The query reports a broken connection. Without a listener, the event would also end the process.
+  client.on("error", ignore);
+  try {
+    await assertFencedAndIdle(client);
+    const results = [await client.query({ text, rowMode: "array" })].flat() as { rows: unknown[][] }[];
+    return results.at(-1)?.rows[0]?.[0];
+  } finally {
+    client.off("error", ignore);
+  }
+}
 
 export function nodePostgresAccess(lender: Lender<Client>): DatabaseAccess {
-  async function send(client: Client, text: string): Promise<unknown> {
-    // The query reports a broken connection. Without a listener, the event would also end the process.
-    client.on("error", ignore);
-    try {
-      await assertFencedAndIdle(client);
-      const results = [await client.query({ text, rowMode: "array" })].flat() as { rows: unknown[][] }[];
-      return results.at(-1)?.rows[0]?.[0];
-    } finally {
-      client.off("error", ignore);
-    }
-  }
-  return access(lender, send, false, isAnyTransactionOpen);
+  return access(lender, sendWithNodePostgres, false, isAnyTransactionOpen);
 }
 
 export function postgresJsAccess(lender: Lender<PostgresJs>, needsCheck: boolean): DatabaseAccess {

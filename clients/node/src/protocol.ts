@@ -11,7 +11,7 @@ const FENCE_MOVED = "FL004";
 /** Behind a pooler, a call may wait for the connection that its caller's transaction occupies. */
 const IN_TRANSACTION_MILLISECONDS = 2000;
 /** The lock is released only after the end call, so a database that has stopped answering must not keep it. */
-const END_MILLISECONDS = 10_000;
+const END_LIMIT: TimeLimit = { milliseconds: 10_000, error: () => new FencingError("the database did not answer") };
 
 export interface Taken {
   /** One for each key. */
@@ -123,7 +123,7 @@ export class Protocol {
 
   /** The work may be committed, so an error must not fail the hold. */
   private async end(name: string, claims: readonly string[], hasSucceeded: boolean): Promise<Ending> {
-    const limit = this.limit(name) ?? { milliseconds: END_MILLISECONDS, error: () => new FencingError("the database did not answer") };
+    const limit = this.limit(name, END_LIMIT) ?? END_LIMIT;
     try {
       const [mode, state] = (await this.call("end_hold", name, [claims.join("\n"), hasSucceeded], limit)).split(" ");
       if (state === "lost") return mode === "enforced" || mode === "testing" ? "lost" : "observed-loss";
@@ -134,10 +134,10 @@ export class Protocol {
     }
   }
 
-  private limit(name: string): TimeLimit | undefined {
+  private limit(name: string, ifDirect: TimeLimit | "unlimited" = "unlimited"): TimeLimit | undefined {
     if (!this.application.mayBeInTransaction()) return undefined;
     const message = `the hold of ${name} got no database connection within 2 s. Behind a pooler, give its calls a separate address with the option takePool of fences()`;
-    return { milliseconds: IN_TRANSACTION_MILLISECONDS, error: () => new FencingError(message) };
+    return { milliseconds: IN_TRANSACTION_MILLISECONDS, ifDirect, error: () => new FencingError(message) };
   }
 
   private async call(routine: Routine, name: string, values: Value[], limit?: TimeLimit): Promise<string> {
