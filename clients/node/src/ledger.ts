@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DatabaseAccess } from "./access";
-import { claimsOf, scopes } from "./claims";
+import { claimsOf, countAsRunning, scopes } from "./claims";
 import { FencingError, LostOwnership, sqlstate, translate } from "./errors";
 import { literal } from "./guard";
 import type { Awaitable } from "./locks";
@@ -77,7 +77,12 @@ export class TableLedger implements Ledger {
     private readonly table: string,
   ) {}
 
-  async perform({ name, key, keyTtlSeconds, request }: WorkItem, call: (attempt: Attempt) => Awaitable<Outcome>): Promise<Performed> {
+  /** If the work gives up waiting for it, its last step and its task's later writes must still carry the claims. */
+  perform(item: WorkItem, call: (attempt: Attempt) => Awaitable<Outcome>): Promise<Performed> {
+    return this.runSteps(item, call).finally(countAsRunning(scopes()));
+  }
+
+  private async runSteps({ name, key, keyTtlSeconds, request }: WorkItem, call: (attempt: Attempt) => Awaitable<Outcome>): Promise<Performed> {
     if (scopes().length > 0 && claimsOf(scopes()).length === 0) {
       throw new FencingError("the ledger needs a claim, and fencing is off: remove FENCEDLOCK_FENCING=off or the framework's setting");
     }

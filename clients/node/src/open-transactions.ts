@@ -5,10 +5,8 @@
 import { processWide, type Scope } from "./claims";
 import { reportMustChange } from "./must-change";
 
-const seen = processWide("ended-holds", {
-  /** The holds that have ended before their transactions. */
-  scopes: new Set<Scope>(),
-});
+/** The holds that have ended before their transactions. */
+const leftOpen = processWide("holds-left-open", new Set<Scope>());
 
 /** A transaction that has only read delays no take. */
 function mayLockKey(scope: Scope): boolean {
@@ -16,14 +14,14 @@ function mayLockKey(scope: Scope): boolean {
 }
 
 export function noteEnded(scope: Scope): void {
-  if (mayLockKey(scope)) seen.scopes.add(scope);
+  if (mayLockKey(scope)) leftOpen.add(scope);
 }
 
 /** Call it before these keys are taken. */
 export function reportLeftOpen(name: string, keys: readonly string[]): void {
-  for (const scope of seen.scopes) {
+  for (const scope of leftOpen) {
     if (!mayLockKey(scope)) {
-      seen.scopes.delete(scope);
+      leftOpen.delete(scope);
     } else if (scope.lock?.name === name && keys.includes(scope.lock.key)) {
       reportMustChange(
         `an open transaction of this process has used an earlier hold of the same key of ${name}. If it is the caller's own, the take may ` +

@@ -120,6 +120,8 @@ function sendInTransaction(query: Query, handler: Handler, active: readonly Scop
 
 /** The check, the statement and the commit share a round trip. After an error, the server turns that commit into a rollback. */
 async function sendAlone(query: Query, session: Session, active: readonly Scope[]): Promise<void> {
+  // Its hold must not end cleanly while it waits for a connection, or its task would write later without the claim.
+  const stopCounting = countAsRunning(active);
   let reserved: Reserved;
   try {
     // A connection that is already reserved must keep the order of its queries.
@@ -127,6 +129,8 @@ async function sendAlone(query: Query, session: Session, active: readonly Scope[
     reserved = reserving instanceof Promise ? await reserving : reserving;
   } catch (error) {
     return query.reject(error as Error);
+  } finally {
+    stopCounting();
   }
 
   let committing: Promise<unknown> | undefined;

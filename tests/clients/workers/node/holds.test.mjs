@@ -5,6 +5,7 @@ import { after, beforeEach, test } from "node:test";
 import { detach, fences, LostOwnership } from "fencedlock";
 import { Redis } from "ioredis";
 import pg from "pg";
+import postgres from "postgres";
 import Redlock from "redlock";
 
 const REPORT = "test/report";
@@ -137,6 +138,70 @@ for (const isRunning of [true, false]) {
     assert.deepEqual([reason?.name, await read()], isRunning ? ["LostOwnership", 0] : [undefined, 1]);
   });
 }
+
+test("a task stays checked if its statement of postgres.js waits for a connection when the work returns", async (context) => {
+  const sql = postgres(process.env.DATABASE_URL, { max: 1 });
+  context.after(() => sql.end());
+  const [occupied, resumed] = [await sql.reserve(), gate()];
+  const set = (n) => sql`update counters set n = ${n} where run = ${key}`;
+  let task;
+  await fences(sql).hold(REPORT, key, free, async () => {
+    task = set(2).then(() => resumed.opened).then(() => set(3));
+    await increment();
+  });
+
+  occupied.release();
+  while ((await read()) !== 2);
+  await takeOver();
+  resumed.open();
+  await assert.rejects(task, LostOwnership);
+  assert.equal(await read(), 2);
+});
+
+test("a task stays checked if it is in a call of the ledger when the work returns", async (context) => {
+  const admin = new pg.Client(process.env.ADMIN_URL);
+  await admin.connect();
+  context.after(() => admin.query(`drop schema "${key}" cascade`).finally(() => admin.end()));
+  // These steps record nothing.
+  await admin.query(`create schema "${key}"; grant usage on schema "${key}" to public;
+    create function "${key}".stub_begin(text, text, interval, jsonb, out verdict text, out attempt int, out idempotency_key text, out answer text)
+      language sql as $$ select 'send', 1, null, null $$;
+    create function "${key}".stub_sent(text, int) returns int language sql as 'select 0';
+    create function "${key}".stub_ended(text, int, text, text) returns int language sql as 'select 0'`);
+
+  const [called, resumed] = [gate(), gate()];
+  const call = () => (called.open(), resumed.opened.then(() => ({ state: "confirmed", answer: "" })));
+  let task;
+  await hold(free, () => {
+    task = fences(pool).ledger(key, "stub").perform({ name: key }, call).then(() => write(1));
+    return Promise.race([task, called.opened]);
+  });
+  await hold(free, () => write(2));
+
+  resumed.open();
+  await assert.rejects(task, LostOwnership);
+  assert.equal(await read(), 2);
+});
+
+test("the time limit spares a direct connection of postgres.js to a slow server", async (context) => {
+  const sql = postgres(process.env.DATABASE_URL, { connection: { application_name: key } });
+  context.after(() => sql.end());
+  const admin = new pg.Client(process.env.ADMIN_URL);
+  await admin.connect();
+  context.after(() => admin.end());
+  const { rows } = await admin.query("select string_agg(oid::regclass::text, ', ') as names from pg_class where relnamespace = 'fencedlock'::regnamespace and relkind = 'r' and relname ~ 'keys$'");
+  await admin.query(`begin; lock table ${rows[0].names} in share mode`);
+
+  let isSettled = false;
+  const holding = fences(sql).hold(REPORT, key, free, increment);
+  holding.catch(() => {}).then(() => (isSettled = true));
+  const waiting = "select from pg_stat_activity where application_name = $1 and state = 'active' and query_start < clock_timestamp() - interval '3 s'";
+  while (!isSettled && (await pool.query(waiting, [key])).rowCount === 0);
+  await admin.query("rollback");
+
+  await holding;
+  assert.equal(await read(), 1);
+});
 
 test("the loss has the release's error as its cause, and a lock with a callback does not see finished work", async () => {
   const expired = new RangeError("expired");
