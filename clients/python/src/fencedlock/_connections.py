@@ -18,7 +18,7 @@ from contextlib import AbstractContextManager, AsyncExitStack, closing, contextm
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from . import _coroutines, _transactions, _watchdog
+from . import _coroutines, _sql, _transactions, _watchdog
 from ._coroutines import finish, resolve
 from ._errors import FencingError
 
@@ -28,10 +28,12 @@ _LONG_LIMIT_SECONDS = 10
 _MAX_IDLE_SECONDS = 230
 # The event loop keeps only weak references to its tasks.
 _tasks: set[asyncio.Task[Any]] = set()
+# As a parameter of a call, it stands for whether that call's connection is direct.
+IS_DIRECT = object()
 
 
 class Limit(enum.Enum):
-    """What must happen within `seconds`."""
+    """What must happen within `seconds`. Only a pooler can withhold an answer, so on a direct connection each limit is one for getting the connection."""
 
     NONE = enum.auto()
     CONNECTION = enum.auto()
@@ -43,6 +45,7 @@ class Limit(enum.Enum):
         return _LONG_LIMIT_SECONDS if self is Limit.SLOW_ANSWER else LIMIT_SECONDS
 
 
+_ANSWER_LIMITS = (Limit.ANSWER, Limit.SLOW_ANSWER)
 # Runs a statement in a transaction of its own at READ COMMITTED, and returns its value or an awaitable of it. A script has None for parameters, and no value.
 Query = Callable[[str, Sequence[object] | None, Limit], Any]
 
@@ -68,6 +71,8 @@ class Driver:
     interrupt: Callable[[Any], object]
     # Prepares a connection that only the library will use.
     adopt: Callable[[Any], object] = lambda _: None
+    # The ID of the server's process that a connection got at login. Without it, no connection counts as direct.
+    process_id: Callable[[Any], int] | None = None
     is_async: bool = False
 
 
@@ -78,12 +83,27 @@ def shut_down(descriptor: int) -> None:
 
 
 @dataclass
+class _Address:
+    """Where the connections of one pool lead."""
+
+    # True if no pooler is in the way. None until the first call whose answer has a limit.
+    is_direct: bool | None = None
+
+    async def examine(self, driver: Driver, connection: Any) -> None:
+        """A pooler invents the process ID that it gives a client at login."""
+        if self.is_direct is None and driver.process_id:
+            self.is_direct = await resolve(driver.run(connection, _sql.PROCESS_ID, [])) == driver.process_id(connection)
+
+
+@dataclass
 class _Call:
     """One statement. Its caller may abandon it, which breaks the connection that it is using."""
 
     driver: Driver
+    address: _Address
     statement: str
     parameters: Sequence[object] | None
+    limit: Limit
     connection: Any = None
     is_abandoned: bool = False
     mutex: threading.Lock = field(default_factory=threading.Lock)
@@ -94,14 +114,17 @@ class _Call:
                 return None
             self.connection = connection
         try:
-            return await resolve(self.driver.run(connection, self.statement, self.parameters))
+            if self.limit in _ANSWER_LIMITS:
+                await self.address.examine(self.driver, connection)
+            parameters = self.parameters and [bool(self.address.is_direct) if value is IS_DIRECT else value for value in self.parameters]
+            return await resolve(self.driver.run(connection, self.statement, parameters))
         finally:
             with self.mutex:
                 self.connection = None
 
-    def is_late(self, limit: Limit) -> bool:
+    def is_late(self) -> bool:
         """For a call that has no answer after the limit's time."""
-        return limit is not Limit.CONNECTION or self.connection is None
+        return self.connection is None or (self.limit in _ANSWER_LIMITS and not self.address.is_direct)
 
     def abandon(self) -> None:
         with self.mutex, suppress(Exception):
@@ -109,20 +132,9 @@ class _Call:
             if self.connection is not None:
                 self.driver.interrupt(self.connection)
 
-    def abandoned_after(self, limit: Limit) -> AbstractContextManager[None]:
+    def abandoned_if_late(self) -> AbstractContextManager[None]:
         """Limits a call on the caller's thread, once it has its connection."""
-        return _watchdog.interrupting_after(limit.seconds, self.abandon)
-
-
-def query_on(driver: Driver, connection: Any, statement: str, parameters: Sequence[object] | None, limit: Limit, discard: Callable[[], object]) -> Any:
-    """A call on the application's own connection. If it passes its limit, that breaks the connection, and `discard` runs."""
-    call = _Call(driver, statement, parameters)
-    try:
-        with nullcontext() if limit is Limit.NONE else call.abandoned_after(limit):
-            return finish(call.run(connection))
-    finally:
-        if call.is_abandoned:
-            discard()
+        return _watchdog.interrupting_after(self.limit.seconds, lambda: self.abandon() if self.is_late() else None)
 
 
 @dataclass
@@ -144,26 +156,37 @@ class Connections:
     def __init__(self, driver: Driver, connect: Callable[[], Any], size: int | None = None, setting: str = "take_url") -> None:
         self._driver, self._connect, self._size, self._setting = driver, connect, size, setting
         self._spares: _SparesByOwner = {}
+        self._address = _Address()
         self._borrows = False
         weakref.finalize(self, _close_all, driver, self._spares)
 
     def query(self, statement: str, parameters: Sequence[object] | None, limit: Limit) -> Any:
-        call = _Call(self._driver, statement, parameters)
+        call = _Call(self._driver, self._address, statement, parameters, limit)
         if self._driver.is_async:
-            return self._in_task(call, limit)
+            return self._in_task(call)
 
         spares, is_in_transaction = self._spares_of(None), _transactions.may_be_open()
-        if limit in (Limit.ANSWER, Limit.SLOW_ANSWER):
+        if limit in _ANSWER_LIMITS:
             with self._idle_at_once(spares, is_in_transaction) as connection, suppress(_WasClosed):
                 if connection is not None:
-                    return self._on_this_thread(call, connection, spares, limit)
+                    return self._on_this_thread(call, connection, spares)
 
         work = self._run(call, spares, is_in_transaction)
         # A lent connection may belong to the caller's thread.
         if limit is Limit.SLOW_ANSWER and self._borrows:
-            with call.abandoned_after(limit):
+            with call.abandoned_if_late():
                 return finish(work)
-        return finish(work) if limit is Limit.NONE else self._in_thread(call, work, limit)
+        return finish(work) if limit is Limit.NONE else self._in_thread(call, work)
+
+    def query_on(self, connection: Any, statement: str, parameters: Sequence[object] | None, limit: Limit, discard: Callable[[], object]) -> Any:
+        """A call on the application's own connection to the same address. If it passes its limit, that breaks the connection, and `discard` runs."""
+        call = _Call(self._driver, self._address, statement, parameters, limit)
+        try:
+            with nullcontext() if limit is Limit.NONE else call.abandoned_if_late():
+                return finish(call.run(connection))
+        finally:
+            if call.is_abandoned:
+                discard()
 
     def close(self) -> None:
         """A later call opens a new connection."""
@@ -182,9 +205,9 @@ class Connections:
         else:
             yield None
 
-    def _on_this_thread(self, call: _Call, connection: Any, spares: _Spares, limit: Limit) -> Any:
+    def _on_this_thread(self, call: _Call, connection: Any, spares: _Spares) -> Any:
         try:
-            with call.abandoned_after(limit):
+            with call.abandoned_if_late():
                 value = finish(self._run_and_keep(call, connection, spares))
         except Exception as error:
             if call.is_abandoned:
@@ -197,7 +220,7 @@ class Connections:
             raise NoConnection(self._setting)
         return value
 
-    def _in_thread(self, call: _Call, work: Coroutine[Any, Any, Any], limit: Limit) -> Any:
+    def _in_thread(self, call: _Call, work: Coroutine[Any, Any, Any]) -> Any:
         """The drivers cannot put a time limit on connecting."""
         result: futures.Future[Any] = futures.Future()
 
@@ -209,21 +232,21 @@ class Connections:
 
         threading.Thread(target=contextvars.copy_context().run, args=[run], name="fencedlock", daemon=True).start()
         try:
-            if not futures.wait([result], limit.seconds).done and call.is_late(limit):
+            if not futures.wait([result], call.limit.seconds).done and call.is_late():
                 raise NoConnection(self._setting)
             return result.result()
         finally:
             call.abandon()
 
-    async def _in_task(self, call: _Call, limit: Limit) -> Any:
+    async def _in_task(self, call: _Call) -> Any:
         """The caller's cancellation does not reach the driver, which would wait for the server."""
         task = asyncio.create_task(self._run(call, self._spares_of(_coroutines.running_loop()), _transactions.may_be_open()))
         _tasks.add(task)
         task.add_done_callback(_forget)
         try:
-            if limit is not Limit.NONE:
-                await asyncio.wait([task], timeout=limit.seconds)
-                if not task.done() and call.is_late(limit):
+            if call.limit is not Limit.NONE:
+                await asyncio.wait([task], timeout=call.limit.seconds)
+                if not task.done() and call.is_late():
                     raise NoConnection(self._setting)
             await asyncio.wait([task])
             return task.result()
@@ -293,7 +316,7 @@ class ApplicationCheck:
     """With a separate address, no call sees the application's connections. So this passes one from `connect` to `require_fenced`, until that has succeeded."""
 
     def __init__(self, driver: Driver, connect: Callable[[], Any], require_fenced: Callable[[Any], None]) -> None:
-        self._connections = Connections(replace(driver, run=lambda connection, *_: require_fenced(connection)), connect, size=0)
+        self._connections = Connections(replace(driver, run=lambda connection, *_: require_fenced(connection), process_id=None), connect, size=0)
         self._has_passed = False
 
     async def __call__(self, limit: Limit) -> None:

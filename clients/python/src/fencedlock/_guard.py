@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from . import _claims, _must_change, _sql, _transactions, _unfenced
-from ._connections import LIMIT_SECONDS, ApplicationCheck, Limit, NoConnection, Query
+from ._connections import IS_DIRECT, LIMIT_SECONDS, ApplicationCheck, Limit, NoConnection, Query
 from ._coroutines import resolve
 from ._errors import FencingError
 
@@ -46,7 +46,7 @@ class Taken(NamedTuple):
 
 
 class Guard:
-    """While the caller may have an open transaction, a call has a time limit: a pooler may have no other connection until that transaction ends."""
+    """While the caller may have an open transaction, a call has a time limit, because a pooler may have no other connection until that ends."""
 
     def __init__(self, name: str, query: Query, is_off: Callable[[], bool], is_mysql: bool, check: ApplicationCheck | None) -> None:
         self.name, self.is_off, self.is_mysql = name, is_off, is_mysql
@@ -68,13 +68,14 @@ class Guard:
             return _words(await self.call(_sql.MYSQL_BEGIN_HOLD, [self.name, key, ticket, is_waiting_lock, pairs], Limit.CONNECTION))
 
         statement = self._own(_sql.BEGIN_HOLD, "begin_hold")
-        answer = await self.call(statement, [key, ticket, is_waiting_lock, not _transactions.may_be_open(), pairs])
+        may_block = IS_DIRECT if _transactions.may_be_open() else True
+        answer = await self.call(statement, [key, ticket, is_waiting_lock, may_block, pairs])
         if answer == "blocked":
             answer = await self.call(statement, [key, ticket, is_waiting_lock, True, pairs], Limit.NONE)
         return _words(answer)
 
     async def end(self, claims: str, has_succeeded: bool) -> tuple[Mode, State]:
-        """It always has a time limit, because the lock's waiters may fill a pooler with their transactions."""
+        """Through a pooler it always has a time limit, because the lock's waiters may fill that with their transactions."""
         if self.is_mysql:
             query = functools.partial(self._query, _sql.MYSQL_END_HOLD, [self.name, claims, has_succeeded])
         else:

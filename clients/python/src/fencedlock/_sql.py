@@ -10,6 +10,7 @@ from . import _must_change
 from ._errors import LostOwnership, StaleSnapshot
 
 READ_COMMITTED = "set transaction isolation level read committed"
+PROCESS_ID = "select pg_catalog.pg_backend_pid()"
 # These take the name of the lock's own function.
 TICKET = 'select fencedlock."{}"()'
 BEGIN_HOLD = 'select fencedlock."{}"(%s::text, %s::bigint, %s::boolean, %s::boolean, %s::text)'
@@ -48,7 +49,12 @@ MYSQL_EXTEND_KEY = "call fencedlock.extend_key(%s, %s)"
 MYSQL_CLAIM_STATE = "call fencedlock.claim_state(%s, %s)"
 MYSQL_ENTER = "call fencedlock.enter({})"
 # For a caller that examines the snapshot itself. MariaDB's snapshot isolation would roll the transaction back, even where nothing is enforced.
-MYSQL_ENTER_WITHOUT_CONFLICT = "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ " + MYSQL_ENTER
+_WITHOUT_CONFLICT = "/*M!110402 set statement innodb_snapshot_isolation = 0 for */ "
+MYSQL_ENTER_WITHOUT_CONFLICT = _WITHOUT_CONFLICT + MYSQL_ENTER
+# It begins a transaction and enters. Like BEGIN, it would commit an open one.
+MYSQL_BEGIN_CHECKED = _WITHOUT_CONFLICT + "call fencedlock.begin_checked({})"
+# It also clears the claim.
+MYSQL_COMMIT_CHECKED = "call fencedlock.commit_checked()"
 # The claims that are older than every snapshot that the session has or will have.
 MYSQL_FRESH = "cast(@fencedlock_fresh_claim as binary)"
 MYSQL_IS_FRESH = f"locate(concat(x'0a', {{}}, x'0a'), concat(x'0a', {MYSQL_FRESH}, x'0a')) > 0"

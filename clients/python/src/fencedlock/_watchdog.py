@@ -55,14 +55,9 @@ if hasattr(os, "register_at_fork"):
 
 @contextmanager
 def interrupting_after(seconds: float, interrupt: Callable[[], object]) -> Iterator[None]:
-    """Calls `interrupt` from another thread, unless the block ends in time. It must raise nothing, and may come just after the block."""
-
-    # Unlike a bound method, this can be a key whatever its object is.
-    def own() -> None:
-        interrupt()
-
-    _watchdog.add(own, seconds)
+    """Calls `interrupt` from another thread, unless the block ends in time. It must be this block's own, raise nothing, and may come just after it."""
+    _watchdog.add(interrupt, seconds)
     try:
         yield
     finally:
-        _watchdog.remove(own)
+        _watchdog.remove(interrupt)

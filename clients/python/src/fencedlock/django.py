@@ -144,7 +144,7 @@ def _query(alias: str, statement: str, parameters: Sequence[object] | None, limi
     current = connections[alias]
     with current.wrap_database_errors:
         if _is_available(current, limit):
-            return _connections.query_on(_module(current)._DRIVER, current.connection, statement, parameters, limit, discard=current.close)
+            return _spare_connections(current).query_on(current.connection, statement, parameters, limit, discard=current.close)
         return _spare_connections(current).query(statement, parameters, limit)
 
 

@@ -155,6 +155,7 @@ _DRIVER = _connections.Driver(
     is_broken=lambda connection, _error: connection.closed,
     close=lambda connection: connection.pgconn.finish(),
     interrupt=lambda connection: _connections.shut_down(connection.pgconn.socket),
+    process_id=lambda connection: connection.pgconn.backend_pid,
 )
 _ASYNC_DRIVER = dataclasses.replace(_DRIVER, is_async=True)
 

@@ -253,6 +253,7 @@ _DRIVER = _connections.Driver(
     close=lambda connection: connection.close(),
     interrupt=lambda connection: _connections.shut_down(connection.fileno()),
     adopt=lambda connection: setattr(connection, "autocommit", True),
+    process_id=lambda connection: connection.get_backend_pid(),
 )
 
 

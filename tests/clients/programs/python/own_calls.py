@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import re
 import select
 import socket
 import socketserver
@@ -27,16 +28,17 @@ from psycopg_pool import ConnectionPool
 
 
 class Pooler(socketserver.BaseRequestHandler):
-    """While it is full, the call that ends a hold gets no answer."""
+    """While it is full, the call that ends a hold gets no answer. Like any pooler, it invents the process ID of a login."""
 
     is_full = False
+    KEY_DATA = re.compile(rb"(?<=K\0\0\0\x0c)....", re.DOTALL)
 
     def handle(self) -> None:
         with socket.create_connection(("127.0.0.1", PORT)) as server:
             peers = {self.request: server, server: self.request}
             while data := (source := select.select(peers, [], [])[0][0]).recv(65536):
                 if not (self.is_full and b"end_hold" in data):
-                    peers[source].sendall(data)
+                    peers[source].sendall(self.KEY_DATA.sub(b"fake", data) if source is server else data)
 
 
 POOLER = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Pooler)
@@ -109,6 +111,27 @@ class FullPooler(Guarded, unittest.IsolatedAsyncioTestCase):
                 used = connection.connection
             self.assertIs(connection.connection, None if is_full else used)
         self.assertEqual(len(self.rows()), 2)
+
+
+class DirectConnection(Guarded):
+    def test_the_end_outside_a_transaction_waits_for_a_slow_server(self) -> None:
+        tables = "select string_agg(oid::regclass::text, ', ') from pg_class where relnamespace = 'fencedlock'::regnamespace and relname ~ 'ended$'"
+        overdue = "select 1 from pg_stat_activity where wait_event = 'relation' and query ~ 'end_hold' and query_start < clock_timestamp() - interval '2 s'"
+        blocker = self.enterContext(closing(self.connect(user="postgres", password="postgres")))
+
+        def unblock() -> None:
+            while not (ended.wait(0.05) or self.query(overdue)):
+                pass
+            blocker.rollback()
+
+        ended, unblocking = threading.Event(), threading.Thread(target=unblock)
+        with mock.patch("fencedlock._connections._LONG_LIMIT_SECONDS", 0.2), self.hold():
+            blocker.execute(f"lock table {self.query(tables)[0][0]} in share mode")
+            unblocking.start()
+        has_waited = blocker.info.transaction_status != psycopg.pq.TransactionStatus.INTRANS
+        ended.set()
+        unblocking.join()
+        self.assertTrue(has_waited)
 
 
 unittest.main()
