@@ -7,6 +7,7 @@ import os
 import sys
 from pathlib import Path
 
+import psycopg
 import pytest
 import servers
 from languages.python import drivers
@@ -14,9 +15,9 @@ from libraries import Libraries, build
 from servers import CLIENTS, Postgres
 
 
-def run_program(program: str, libraries: Libraries, python: object = sys.executable, **settings: object) -> None:
+def run_program(program: str, libraries: Libraries, python: object = sys.executable, versions: str = "current", **settings: object) -> None:
     inherited = {name: value for name, value in os.environ.items() if name != "FENCEDLOCK_FENCING"}
-    environment = {"PYTHONPATH": f"{libraries.python_path}:{drivers('current')}"} | {name: str(value) for name, value in settings.items()}
+    environment = {"PYTHONPATH": f"{libraries.python_path}:{drivers(versions)}:{drivers('current')}"} | {name: str(value) for name, value in settings.items()}
     servers.run(python, Path(__file__).parent / f"programs/python/{program}.py", env=inherited | environment, timeout=servers.TIMEOUT)
 
 
@@ -43,3 +44,10 @@ def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureR
     prefix = "checked_" if guard == "checked" else ""
     database, mysql = request.getfixturevalue(f"{prefix}database").info, request.getfixturevalue(f"{prefix}mysql")
     run_program(program, libraries, DATABASE_PORT=database.port, DATABASE=database.dbname, MYSQL_PORT=mysql.port, REDIS_PORT=redis_ports[0])
+
+
+@pytest.mark.parametrize("versions", ["current", "oldest"])
+def test_asyncpg_in_autocommit_mode(versions: str, libraries: Libraries, checked_database: psycopg.Connection) -> None:
+    """The library depends on the driver's internals here. The program uses no MySQL."""
+    database = checked_database.info
+    run_program("asyncpg_autocommit", libraries, versions=versions, DATABASE_PORT=database.port, DATABASE=database.dbname, MYSQL_PORT=0)

@@ -188,4 +188,9 @@ def _check(claims: str, unchecked: Iterable[str]) -> str:
 @functools.cache
 def combine(fenced: type, existing: type) -> Any:  # noqa: ANN401
     """A class that sends claims like `fenced`, and keeps the behaviour of the application's class."""
-    return existing if issubclass(existing, fenced) else type(existing.__name__, (fenced, existing), {"__slots__": ()})
+    if issubclass(existing, fenced):
+        return existing
+
+    # An object can change its class only if the first base has its layout, which may include a `__dict__`.
+    layout = type(existing.__name__, (existing,), {"__slots__": ()})
+    return type(existing.__name__, (layout, fenced, existing), {"__slots__": ()})

@@ -16,7 +16,7 @@ from typing import Any
 import asyncpg
 from asyncpg.prepared_stmt import PreparedStatement
 
-from . import _claims, _connections, _postgres, _postgres_sql, _sql
+from . import _asyncpg_pipeline, _claims, _connections, _postgres, _postgres_sql, _sql
 from ._errors import FencingError
 from ._fences import Fences
 from ._postgres_guards import Database
@@ -28,6 +28,8 @@ __all__ = ["Connection", "fences", "install"]
 _TRANSACTION_API = re.compile(r"(BEGIN[A-Z ]*|COMMIT|ROLLBACK);?")
 # The driver returns no rows of a message with several statements. This one returns none at another isolation level, and does nothing.
 _IF_READ_COMMITTED = "select ({}) where pg_catalog.current_setting('transaction_isolation') = 'read committed'"
+# The methods that execute one prepared statement once.
+_CAN_PIPELINE = ("execute", "fetch", "fetchrow", "fetchval")
 
 _send = asyncpg.Connection.execute
 
@@ -50,7 +52,7 @@ async def _ask(connection: Any, query: str) -> Any:
 
 
 @asynccontextmanager
-async def _claimed(connection: Any, query: str, can_prefix: bool = False) -> AsyncIterator[str]:
+async def _claimed(connection: Any, query: str, can_prefix: bool = False, can_pipeline: bool = False) -> AsyncIterator[str]:
     """With `can_prefix`, it may yield text that the caller must put before the statement. The server runs one message as one transaction."""
     with _sql.refusals():
         plan = _SESSION.plan(connection, lambda: query)
@@ -58,6 +60,11 @@ async def _claimed(connection: Any, query: str, can_prefix: bool = False) -> Asy
             check = await plan.check() if plan else ""
             if plan and check and can_prefix and plan.statement.has_query:
                 yield f"{check};\n"
+                return
+
+            if plan and check and can_pipeline and plan.autocommits and plan.statement.is_plain and _asyncpg_pipeline.is_available(connection):
+                with _asyncpg_pipeline.preceded_by(connection, check):
+                    yield ""
                 return
 
             if check and connection.is_in_transaction():
@@ -71,11 +78,15 @@ async def _claimed(connection: Any, query: str, can_prefix: bool = False) -> Asy
 
 @asynccontextmanager
 async def _transaction(connection: Any, begin: str) -> AsyncIterator[None]:
+    has_begun = False
     try:
         await _send(connection, begin)
+        has_begun = True
         yield
-    except BaseException:
-        await _roll_back(connection)
+    except BaseException as error:
+        # The driver sends nothing while another task uses the connection. A rollback would fail too, and close it.
+        if has_begun or not isinstance(error, asyncpg.InterfaceError):
+            await _roll_back(connection)
         raise
     await _send(connection, "commit")
 
@@ -122,7 +133,7 @@ class _CursorFactory:
 
 def _prepared_method(name: str) -> Callable[..., Awaitable[Any]]:
     async def method(self: Any, *args: Any, **kwargs: Any) -> Any:
-        async with _claimed(self._connection, self.get_query()):
+        async with _claimed(self._connection, self.get_query(), can_pipeline=name in _CAN_PIPELINE):
             return await getattr(PreparedStatement, name)(self, *args, **kwargs)
 
     return method
@@ -139,11 +150,17 @@ class _PreparedStatement(PreparedStatement):  # type: ignore[misc]
         return _CursorFactory(self._connection, self.get_query(), super().cursor(*args, **kwargs))
 
 
+def _can_pipeline(connection: Any, name: str) -> bool:
+    """A method of the application's class might send its statement in another way, which the check would not precede."""
+    return name in _CAN_PIPELINE and getattr(getattr(super(Connection, connection), name), "__func__", None) is getattr(asyncpg.Connection, name)
+
+
 def _method(name: str, text: str | None = None) -> Callable[..., Awaitable[Any]]:
     """`text` stands for the statement of a method whose first argument is not SQL."""
 
     async def method(self: Any, *args: Any, **kwargs: Any) -> Any:
-        async with _claimed(self, text or (args[0] if args else kwargs.get("query") or kwargs.get("command", ""))):
+        query = text or (args[0] if args else kwargs.get("query") or kwargs.get("command", ""))
+        async with _claimed(self, query, can_pipeline=_can_pipeline(self, name)):
             return await getattr(super(Connection, self), name)(*args, **kwargs)
 
     return method
@@ -163,7 +180,7 @@ class Connection(asyncpg.Connection):  # type: ignore[misc]
 
     async def execute(self, query: str, *args: Any, **kwargs: Any) -> Any:
         if not _TRANSACTION_API.fullmatch(query):
-            async with _claimed(self, query, can_prefix=not args) as prefix:
+            async with _claimed(self, query, can_prefix=not args, can_pipeline=bool(args) and _can_pipeline(self, "execute")) as prefix:
                 return await super().execute(prefix + query, *args, **kwargs)
 
         with _sql.refusals():
@@ -225,6 +242,7 @@ _DRIVER = _connections.Driver(
     is_broken=lambda connection, _error: connection.is_closed(),
     close=lambda connection: connection.terminate(),
     interrupt=lambda connection: connection.terminate(),
+    process_id=lambda connection: connection.get_server_pid(),
     is_async=True,
 )
 
