@@ -232,9 +232,7 @@ class Session:
         # Repeated each time, because the driver may have reconnected.
         elif (claims or self._may_have_claim) and not _NEEDS_NO_CLAIM.fullmatch(text):
             self._send(claims)
-        self._note(text, claims)
-        if is_unbuffered:
-            self._note_streaming()
+        self._note(text, claims, is_unbuffered)
         result = self._checked(send)
         if control:
             self._note_control(text, is_begin=bool(control["begin"]))
@@ -318,9 +316,7 @@ class Session:
         if self._may_have_claim:
             self._send("")
 
-        self._note(text, claims)
-        if is_unbuffered:
-            self._note_streaming()
+        self._note(text, claims, is_unbuffered)
         return self._checked(send)
 
     def _check_before_commit(self) -> None:
@@ -345,7 +341,7 @@ class Session:
             return own
         return _claims.union(own, _claims.still_held(earlier), _sql.checked(earlier)) if _claims.current() else _claims.union(own, earlier)
 
-    def _note(self, text: str, claims: str) -> None:
+    def _note(self, text: str, claims: str, is_unbuffered: bool = False) -> None:
         """Records what a statement is about to do to the transaction."""
         transaction = self._transaction
         transaction.has_only_begun = transaction.has_only_begun and bool(_WITHOUT_SNAPSHOT.fullmatch(text))
@@ -358,6 +354,8 @@ class Session:
             transaction.isolation = None
         if not _mysql_sql.keeps_transaction(text):
             self._certain_in = None
+        if is_unbuffered:
+            self._note_streaming()
 
     def _note_streaming(self) -> None:
         """A deadlock can end the transaction while the cursor fetches rows, which passes no hook."""
@@ -474,19 +472,20 @@ class Session:
         self._certain_in = self._connection.thread_id()
 
     def _enter(self, claims: str) -> None:
-        transaction = self._transaction
-        if claims == transaction.entered_claims:
-            return
+        if claims != self._transaction.entered_claims:
+            self._call_enter(_sql.MYSQL_ENTER_WITHOUT_CONFLICT, claims)
+
+    def _call_enter(self, template: str, claims: str) -> None:
         self._may_have_claim = True
         try:
             self._require_fresh_snapshot(claims)
             self._pin()
-            self._query(_sql.MYSQL_ENTER_WITHOUT_CONFLICT.format(_sql.mysql_literal(claims)))
+            self._query(template.format(_sql.mysql_literal(claims)))
         except Exception as error:
             self._raise_if_refused(error, claims)
             self._abort(error)
             raise
-        transaction.entered_claims = claims
+        self._transaction.entered_claims = claims
 
     def _pin(self) -> None:
         """A multiplexing proxy does not see that `enter` sets the claim. After a SET, it lends the server connection to no other client."""
@@ -512,8 +511,7 @@ class Session:
         if is_unbuffered:
             raise FencingError("in autocommit mode, a hold cannot commit after an unbuffered cursor's statement: begin a transaction first")
         try:
-            self._query("begin")
-            self._enter(claims)
+            self._call_enter(_sql.MYSQL_BEGIN_CHECKED, claims)
             self._mark_call(kind, claims)
             self._note(text, claims)
             result = self._checked(send)
@@ -521,7 +519,8 @@ class Session:
             self._check_after_call()
             if self._transaction.failure:
                 raise self._transaction.failure
-            self._commit()
+            self._query(_sql.MYSQL_COMMIT_CHECKED)
+            self._may_have_claim = False
         except BaseException:
             with suppress(Exception):
                 self._rollback()

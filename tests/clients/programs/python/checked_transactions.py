@@ -166,6 +166,14 @@ class PyMySql(Guarded):
                 self.assertEqual(len(self.rows()), count)
                 next_call()
 
+    def test_a_statement_in_autocommit_mode_keeps_the_settings_for_the_next_transaction(self) -> None:
+        with self.hold():
+            self.execute(self.insert("first"))
+            self.execute("set transaction read only")
+            self.assertRaisesRegex(self.driver.Error, "READ ONLY", self.execute, self.insert("rejected"))
+            self.execute(self.insert("second"))
+        self.assertEqual([note for note, _ in self.rows()], ["first", "second"])
+
     def test_an_unbuffered_cursor(self) -> None:
         with self.hold(), self.database.cursor(self.driver.cursors.SSCursor) as cursor:
             if self.driver is pymysql:
