@@ -1,11 +1,10 @@
 """The block of code that runs under a lock."""
 
-import logging
 from collections.abc import Awaitable, Callable, Sequence
 from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
-from . import _check, _claims, _locks, _losses, _sql, _transactions
+from . import _check, _claims, _locks, _losses, _sql, _transactions, _warnings
 from ._coroutines import finish, resolve
 from ._errors import FencingError, LostOwnership, NothingChecked
 from ._guard import Guard, Mode, State, Taken
@@ -14,11 +13,6 @@ from ._locks import Acquisition
 T = TypeVar("T")
 # Acquires the lock, and returns it with a take of each of the keys, of which a re-entry has none. The second argument is true under `async with`.
 Take = Callable[[Sequence[str], bool], Awaitable[tuple[Acquisition, list[Taken]]]]
-
-_log = logging.getLogger("fencedlock")
-# The first hold of each lock that has checked nothing, or has found its guard removed. Only that one warns, so that the log is not flooded.
-_first_idle: dict[str, object] = {}
-_first_removed: dict[str, object] = {}
 
 
 class Hold:
@@ -103,8 +97,7 @@ class Hold:
 
     async def _report_removed(self) -> None:
         message = f"fencedlock: the guard of {self._name} was removed, so its holds are not fenced"
-        if _first_removed.setdefault(self._name, token := object()) is token:
-            _log.warning("%s", message)
+        _warnings.once(message)
         if self._require_check:
             await self.__aexit__(NothingChecked, error := NothingChecked(message), None)
             raise error
@@ -176,7 +169,7 @@ class Hold:
 
     def _report_loss(self, mode: Mode) -> LostOwnership | None:
         message = f"the hold of {self._name} was lost before it ended. What it has committed stands, and a write that bypassed the library was not fenced"
-        _log.warning("fencedlock: %s", message)
+        _warnings.log.warning("fencedlock: %s", message)
         return LostOwnership(message) if mode in (Mode.ENFORCED, Mode.TESTING) else None
 
     def _note_failed_release(self) -> None:
@@ -201,6 +194,6 @@ class Hold:
         )
         if self._require_check:
             return NothingChecked(message)
-        if self._scopes == self._outermost and _first_idle.setdefault(self._name, token := object()) is token:
-            _log.warning("%s", message)
+        if self._scopes == self._outermost:
+            _warnings.once(message)
         return None

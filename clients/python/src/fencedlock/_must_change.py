@@ -1,18 +1,17 @@
 """Reports code that an enforcing guard rejects. Where nothing is enforced, that is a warning."""
 
-import logging
 import os
 import sys
 import traceback
 from collections.abc import Callable
 
+from . import _warnings
 from ._errors import FencingError
 
 PREFIX = "the code must change: "
 
 # The packages between the application and this library.
 _FRAMEWORKS = {"fencedlock", "django", "sqlalchemy", "psycopg", "psycopg2", "asyncpg", "pymysql", "MySQLdb", *sys.stdlib_module_names}
-_logged: set[str] = set()
 # Integrations add functions that tell whether a test framework has put a transaction around the caller.
 test_transactions: list[Callable[[], bool]] = []
 
@@ -32,10 +31,7 @@ def report(error: FencingError, is_enforced: bool) -> None:
     if is_enforced or os.environ.get("FENCEDLOCK_STRICT") == "true":
         raise error
 
-    message = f"fencedlock: {error} (at {_caller()}). It can fail in production"
-    if message not in _logged:
-        _logged.add(message)
-        logging.getLogger("fencedlock").warning("%s", message)
+    _warnings.once(f"fencedlock: {error} (at {_caller()}). It can fail in production")
 
 
 def _caller() -> str:

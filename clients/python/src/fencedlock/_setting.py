@@ -1,10 +1,9 @@
 """FENCEDLOCK_FENCING, with which tests and laptops keep the application's lock and skip the fence."""
 
-import logging
 import os
-import threading
 from typing import Literal
 
+from . import _warnings
 from ._errors import FencingError
 
 Fencing = Literal["on", "off"]
@@ -12,17 +11,14 @@ Fencing = Literal["on", "off"]
 NAME = "FENCEDLOCK_FENCING"
 HINT = f"For tests and development, set {NAME}=off"
 
-# The first hold with fencing off acquires it, and nothing releases it.
-_has_warned = threading.Lock()
-
 
 def is_off(configured: object) -> bool:
     """`configured` is the application's own setting, or None. The environment takes precedence."""
     value = os.environ.get(NAME) or configured
     if value not in (None, "", "on", "off"):
         raise FencingError(f'{NAME} must be on or off, not "{value}"')
-    if value == "off" and _has_warned.acquire(blocking=False):
-        logging.getLogger("fencedlock").warning(
-            "fencing is off (%s=off): locks are still acquired, but the writes of a former owner are not refused. Use this only for tests and development", NAME
+    if value == "off":
+        _warnings.once(
+            f"fencing is off ({NAME}=off): locks are still acquired, but the writes of a former owner are not refused. Use this only for tests and development"
         )
     return value == "off"

@@ -1,15 +1,8 @@
 """Databases and drivers that cannot be fenced. They fail only under a lock, so that the rest of the application works."""
 
-import logging
-import threading
-
-from . import _claims, _losses, _setting, _sql
+from . import _claims, _losses, _setting, _sql, _warnings
 from ._connections import Query
 from ._errors import FencingError
-
-# The first warning acquires it, and nothing releases it.
-_has_warned = threading.Lock()
-_has_warned_of_procedure = threading.Lock()
 
 
 def other_database(name: str) -> Query:
@@ -39,17 +32,15 @@ def no_guard(name: str, is_mysql: bool) -> FencingError:
 
 def warn_of_missing_guard() -> None:
     """A hold's statements may go to several databases, of which only its own must have a guard."""
-    if _has_warned.acquire(blocking=False):
-        logging.getLogger("fencedlock").warning("fencedlock: a hold has used a database in which its user finds no guard. Its writes there are not fenced.")
+    _warnings.once("fencedlock: a hold has used a database in which its user finds no guard. Its writes there are not fenced.")
 
 
 def warn_of_procedure() -> None:
     """Its work is committed, so an error could make the application repeat it."""
-    if _has_warned_of_procedure.acquire(blocking=False):
-        logging.getLogger("fencedlock").warning(
-            "fencedlock: a procedure has ended the transaction that checked its hold, so only triggers can fence its later writes: "
-            "remove COMMIT, START TRANSACTION and DDL from it"
-        )
+    _warnings.once(
+        "fencedlock: a procedure has ended the transaction that checked its hold, so only triggers can fence its later writes: "
+        "remove COMMIT, START TRANSACTION and DDL from it"
+    )
 
 
 def check(statement: str, problem: str | None) -> None:
