@@ -156,7 +156,7 @@ def test_an_interrupted_statement_leaves_no_claim(connect: Connect, run: MySqlRu
 def assert_the_next_user_commits_without_a_claim(worker: Session, run: MySqlRun) -> None:
     """The pool has one connection. The row would stay invisible in a transaction that was left open there."""
     before = run.rows()
-    worker.ok("other", run.insert("web"))
+    worker.ok("other", f"call add_item('{run.key}', 'web')")
     assert run.rows() == [*before, ("web", "")]
 
 
