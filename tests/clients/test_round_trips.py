@@ -14,8 +14,6 @@ ON_POSTGRES = AddedCost(4, 4, 4, each_autocommit_write=0, each_autocommit_read=0
 ON_MYSQL = AddedCost(6, 6, 6, each_autocommit_write=2, each_autocommit_read=2, new_connections=0)
 # The integrations with other limits than their server's.
 LIMITS = {
-    # asyncpg sends Sync after each prepared statement, so `enter` and COMMIT each need a round trip.
-    **dict.fromkeys(["asyncpg", "sqlalchemy-asyncpg"], replace(ON_POSTGRES, each_autocommit_write=2, each_autocommit_read=2)),
     # database/sql cannot join a COMMIT to a query.
     "sql": replace(ON_POSTGRES, each_autocommit_read=2),
 }
