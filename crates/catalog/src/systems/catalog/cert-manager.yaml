@@ -27,7 +27,7 @@ controllers:
   effects: places ACME orders, changes DNS records and requests certificates from external issuers
   notes:
   - Its Lease is in `kube-system` by default, so the lock needs `podNamespace`.
-  - A permission to create tokens, as used for Vault, adds the limit `OtherIdentitiesNotFenced`.
+  - A permission to create another account's tokens, as used for Vault, adds the limit `OtherIdentitiesNotFenced`.
   - A new leader retries refused writes with backoff, so after a full drain its first write can take a minute.
   read: https://github.com/cert-manager/cert-manager/tree/2d0d7f7f74241a9cbf79f0e2a7bb247238ee09fd/pkg/controller
   run: "1.21.1, stalled leader with a self-signed issuer: 206 stale writes without the guard, 0 with it"
