@@ -4,7 +4,7 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use super::{
     cluster::{A, ALL_PODS, B, C, ENDED_PROCESS, List, NO_POD, Pods},
-    protocol::{Action, Defect, Handover, Scenario, State, Step},
+    protocol::{Action, Defect, Ending, Handover, Scenario, State},
 };
 
 const NO_STALE_WRITE: &str = "under AfterActivation, no former owner has a write in flight";
@@ -70,7 +70,10 @@ impl Model for Handover {
                     && scenario.owners[s.active..] == [s.cluster.in_flight()]
                     && s.skips == scenario.skips
                     && s.releases == scenario.releases
-                    && s.cluster.restart.is_some() == (scenario.restarting != NO_POD)
+                    && (scenario.restarting == NO_POD
+                        || s.cluster
+                            .restart
+                            .is_some_and(|restart| restart.epoch < s.active))
             }),
         ]
     }
@@ -80,7 +83,8 @@ const TAKEOVER: Scenario = Scenario {
     owners: &[A, B],
     lists: [List::Complete; 2],
     restarting: NO_POD,
-    has_unseen_terms: false,
+    ending: Ending::Recorded,
+    has_timers: true,
     asks_in_steps: true,
     skips: 0,
     releases: 0,
@@ -114,6 +118,19 @@ const RECREATED_BOUNDARY: Scenario = Scenario {
     ..TAKEOVERS
 };
 
+/// The pod leads, restarts and leads again, perhaps while no operator runs.
+const MISSED_TERM: Scenario = Scenario {
+    ending: Ending::Reported,
+    ..returning(&[A, B, B])
+};
+const RESTART_BEFORE_ENFORCEMENT: Scenario = Scenario {
+    owners: &[A, A],
+    restarting: A,
+    ending: Ending::Reported,
+    has_timers: false,
+    ..RECREATED_BOUNDARY
+};
+
 /// The last owner's pod has led before, perhaps with another process.
 const fn returning(owners: &'static [Pods]) -> Scenario {
     Scenario {
@@ -123,7 +140,8 @@ const fn returning(owners: &'static [Pods]) -> Scenario {
     }
 }
 
-fn counterexample(
+/// A history that violates a safety property, or that reaches [`LAST_OWNER_WRITES`].
+fn history(
     scenario: Scenario,
     defect: Option<Defect>,
     property: &'static str,
@@ -148,47 +166,18 @@ fn assert_holds(scenario: Scenario) {
 
 #[track_caller]
 fn assert_detected(defect: Defect, scenario: Scenario, property: &'static str) {
-    let history = counterexample(scenario, Some(defect), property);
+    let history = history(scenario, Some(defect), property);
     assert!(history.is_some(), "{defect:?} does not violate: {property}");
     println!("{defect:?}: {history:?}");
 }
 
 /// Whether the last owner can be admitted under the contract although no timer expires.
 fn ends_by_asking(scenario: Scenario) -> bool {
-    struct WithoutTimers(Handover);
-
-    impl Model for WithoutTimers {
-        type State = State;
-        type Action = Action;
-
-        fn init_states(&self) -> Vec<State> {
-            self.0.init_states()
-        }
-
-        fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-            self.0.actions(state, actions);
-            actions.retain(|action| !matches!(action, Action::Waits(_, _, Step::EndsByTimer)));
-        }
-
-        fn next_state(&self, last: &State, action: Action) -> Option<State> {
-            self.0.next_state(last, action)
-        }
-
-        fn properties(&self) -> Vec<Property<Self>> {
-            vec![Property::<Self>::sometimes(
-                LAST_OWNER_WRITES,
-                |model, s| {
-                    (model.0.property(LAST_OWNER_WRITES).condition)(&model.0, s)
-                        && s.cluster.restart.is_none_or(|restart| restart.epoch == 0)
-                },
-            )]
-        }
-    }
-
-    let defect = None;
-    let checker = WithoutTimers(Handover { scenario, defect }).checker();
-    let checker = checker.spawn_bfs().join();
-    checker.discovery(LAST_OWNER_WRITES).is_some()
+    let scenario = Scenario {
+        has_timers: false,
+        ..scenario
+    };
+    history(scenario, None, LAST_OWNER_WRITES).is_some()
 }
 
 #[test]
@@ -255,11 +244,6 @@ fn handover_holds_when_faults_combine() {
         owners: &[A, B, C],
         ..UNREACHABLE_SERVER
     });
-    assert_holds(Scenario {
-        skips: 1,
-        asks_in_steps: false,
-        ..returning(&[A, B, A])
-    });
 }
 
 #[test]
@@ -282,21 +266,30 @@ fn only_complete_lists_and_a_new_pod_avoid_the_full_time() {
     }
 }
 
-/// The pod leads, restarts and leads again, while no operator runs or the Role does not enforce.
 #[test]
-fn a_restart_that_the_fence_has_missed_lets_a_kept_request_through() {
-    let unseen_term = Scenario {
-        has_unseen_terms: true,
-        ..returning(&[A, B, B])
+fn handover_holds_when_only_the_kubelet_has_seen_a_restart() {
+    assert_holds(MISSED_TERM);
+    assert_holds(RESTART_BEFORE_ENFORCEMENT);
+}
+
+/// A pod that returns during a drain does not restart its timer, or a crash loop would keep the fence closed.
+#[test]
+fn a_request_that_is_kept_beyond_the_full_drain_is_a_stale_write() {
+    let scenario = Scenario {
+        ending: Ending::WithLateRequest,
+        ..returning(&[A, B, A])
     };
-    let before_enforcement = Scenario {
-        releases: 1,
-        ..returning(&[A, A])
+    assert!(history(scenario, None, NO_STALE_WRITE).is_some());
+}
+
+/// The owner's pod stays admitted during that wait, so the request can arrive just before the timer expires.
+#[test]
+fn a_kept_request_that_is_also_slow_can_outlast_the_wait_for_the_first_proof() {
+    let scenario = Scenario {
+        has_timers: true,
+        ..RESTART_BEFORE_ENFORCEMENT
     };
-    for scenario in [unseen_term, before_enforcement] {
-        let history = counterexample(scenario, None, NO_STALE_WRITE).unwrap();
-        assert!(history.contains(&Action::ProcessIsReplaced), "{history:?}");
-    }
+    assert!(history(scenario, None, NO_STALE_WRITE).is_some());
 }
 
 #[test]
@@ -350,9 +343,11 @@ fn detects_each_removed_rule_for_a_former_owners_pod() {
         (Defect::OnlySamePodIsFormer, &[A, NO_POD, A]),
         (Defect::VacancySkipsDrain, &[A, NO_POD, A]),
         (Defect::OnlyAdmittedPodsAreFormer, &[A, B, B]),
-        (Defect::ReturningPodKeepsTimer, &[A, B, A]),
     ] {
         assert_detected(defect, returning(owners), NO_STALE_WRITE);
+    }
+    for scenario in [MISSED_TERM, RESTART_BEFORE_ENFORCEMENT] {
+        assert_detected(Defect::RestartIsIgnored, scenario, NO_STALE_WRITE);
     }
 }
 

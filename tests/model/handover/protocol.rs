@@ -42,8 +42,8 @@ pub enum Defect {
     VacancySkipsDrain,
     /// An owner that lost the lock during its drain does not count as a former one.
     OnlyAdmittedPodsAreFormer,
-    /// A former owner's pod that returns during a drain waits only for the rest of it.
-    ReturningPodKeepsTimer,
+    /// A restart that the kubelet has just reported does not rule out asking.
+    RestartIsIgnored,
 
     SkipKeepsContract,
     SkipLeavesRoleSettled,
@@ -57,6 +57,17 @@ pub enum Defect {
     ReleaseDropsEpoch,
 }
 
+/// What is known about a process that ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// The Role has recorded its pod, and the kubelet reports nothing.
+    Recorded,
+    /// The kubelet reports it, and the Role may have missed its term.
+    Reported,
+    /// Like `Reported`, but a request that it sent during a drain may arrive after that drain.
+    WithLateRequest,
+}
+
 /// The bounds of one check.
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
@@ -65,8 +76,9 @@ pub struct Scenario {
     pub lists: [List; 2],
     /// The pod whose process can be replaced once, after it has led.
     pub restarting: Pods,
-    /// Whether that process can end although the Role has not recorded its pod.
-    pub has_unseen_terms: bool,
+    pub ending: Ending,
+    /// Whether a wait can take its full time.
+    pub has_timers: bool,
     /// Whether other events can fall between the lists and barriers of one wait. That multiplies the states by ten.
     pub asks_in_steps: bool,
     /// The maximum number of times that an operator stops waiting for a server.
@@ -140,6 +152,8 @@ pub enum Step {
 pub enum Action {
     EpochIsIssued,
     ProcessIsReplaced,
+    /// The full time of a drain has passed since then.
+    RestartAges,
     ServerCatchesUp(usize),
     BoundaryIsDeleted,
     /// Closing needs no memory, so it does not matter which operator does it.
@@ -240,6 +254,9 @@ impl Handover {
         if self.scenario.restarting != NO_POD && state.cluster.restart.is_none() {
             actions.push(Action::ProcessIsReplaced);
         }
+        if self.has_recent_restart(&state.cluster) {
+            actions.push(Action::RestartAges);
+        }
         if state.releases < self.scenario.releases {
             actions.push(Action::BoundaryIsDeleted);
         }
@@ -289,8 +306,10 @@ impl Handover {
                 continue;
             };
 
-            offer(Step::EndsByTimer);
-            if !self.may_ask(role, purpose, wait) {
+            if self.scenario.has_timers {
+                offer(Step::EndsByTimer);
+            }
+            if !self.may_ask(&state.cluster, purpose, wait) {
                 continue;
             }
             if !self.scenario.asks_in_steps {
@@ -317,6 +336,7 @@ impl Handover {
         match action {
             Action::EpochIsIssued => state.issued += 1,
             Action::ProcessIsReplaced => self.replace_process(&mut state)?,
+            Action::RestartAges => state.cluster.restart.as_mut()?.has_kept_requests = false,
             Action::ServerCatchesUp(server) => state.cluster.servers[server].revision += 1,
             Action::BoundaryIsDeleted => self.release(&mut state),
             Action::Closes { epoch } => self.close(&mut state.cluster, epoch),
@@ -349,7 +369,7 @@ impl Handover {
         let owners = &self.scenario.owners[..=state.issued];
         let epoch = owners.iter().rposition(|owner| *owner == pod)?;
         let is_recorded = state.cluster.revisions.iter().any(|role| role.pod == pod);
-        require((is_recorded && role.enforces) || self.scenario.has_unseen_terms)?;
+        require((is_recorded && role.enforces) || self.scenario.ending != Ending::Recorded)?;
 
         state.cluster.restart(pod, epoch);
         state.for_each_wait(|wait| wait.timer.note_restart(pod));
@@ -395,11 +415,9 @@ impl Handover {
         let is_full = returns && !self.has(Defect::FormerPodAsks);
         match previous.drain {
             Some(_) if self.has(Defect::TakeoverEndsDrain) => None,
-            Some(drain) if !returns || self.has(Defect::ReturningPodKeepsTimer) => {
-                Some(Drain { is_full, ..drain })
-            }
+            Some(drain) => Some(Drain { is_full, ..drain }),
             None if self.has(Defect::NoDrain) || (previous.pod == NO_POD && !returns) => None,
-            _ => Some(Drain { id, is_full }),
+            None => Some(Drain { id, is_full }),
         }
     }
 
@@ -416,9 +434,19 @@ impl Handover {
         }
     }
 
-    fn may_ask(&self, role: Role, purpose: Purpose, wait: Wait) -> bool {
-        let is_full = purpose == Purpose::Drain && role.drain.is_some_and(|drain| drain.is_full);
-        !is_full && (wait.began_confirmed || self.has(Defect::AsksBeforeConfirmation))
+    /// Whether the kubelet shows that the owner's pod has just restarted.
+    fn has_recent_restart(&self, cluster: &Cluster) -> bool {
+        self.scenario.ending != Ending::Recorded
+            && cluster.restart.is_some_and(|restart| {
+                restart.has_kept_requests && restart.pod == cluster.role().pod
+            })
+    }
+
+    fn may_ask(&self, cluster: &Cluster, purpose: Purpose, wait: Wait) -> bool {
+        let drain = cluster.role().drain.filter(|_| purpose == Purpose::Drain);
+        drain.is_none_or(|drain| !drain.is_full)
+            && (!self.has_recent_restart(cluster) || self.has(Defect::RestartIsIgnored))
+            && (wait.began_confirmed || self.has(Defect::AsksBeforeConfirmation))
     }
 
     fn may_send_barrier(&self, wait: Wait, server: usize) -> bool {
@@ -465,7 +493,7 @@ impl Handover {
                     require(
                         wait.began_confirmed || self.has(Defect::TimerStartsBeforeConfirmation),
                     )?;
-                    cluster.expire(wait.timer);
+                    self.expire(cluster, purpose, wait.timer);
                 }
                 self.end_wait(
                     cluster,
@@ -507,6 +535,12 @@ impl Handover {
         }
         answer.is_list_clear = true;
         Some(())
+    }
+
+    fn expire(&self, cluster: &mut Cluster, purpose: Purpose, mut timer: Timer) {
+        timer.began_after_restart |=
+            purpose == Purpose::Drain && self.scenario.ending != Ending::WithLateRequest;
+        cluster.expire(timer);
     }
 
     /// Opens the fence, or allows the proof.
@@ -554,14 +588,11 @@ impl Handover {
         require(role.unsettled.is_some() || self.has(Defect::WithdrawalIsNotStored))?;
 
         // The full time has passed since the drain began, but the skipped server may have admitted anything.
-        let began_in = cluster.revisions[role.drain?.id].epoch;
-        let restart = cluster.restart;
-        cluster.expire(Timer {
+        let timer = Timer {
             admitted_since: Pods::MAX,
-            began_after_restart: restart.is_some_and(|restart| {
-                self.scenario.owners[began_in] == restart.pod && restart.epoch < began_in
-            }),
-        });
+            began_after_restart: false,
+        };
+        self.expire(cluster, Purpose::Drain, timer);
 
         let unsettled = match self.defect {
             Some(Defect::SkipLeavesRoleSettled) => None,
