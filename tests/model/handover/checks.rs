@@ -4,7 +4,7 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use super::{
     cluster::{A, ALL_PODS, B, C, ENDED_PROCESS, List, NO_POD, Pods},
-    protocol::{Action, Defect, Ending, Handover, Scenario, State},
+    protocol::{Action, Defect, Handover, Scenario, State},
 };
 
 const NO_STALE_WRITE: &str = "under AfterActivation, no former owner has a write in flight";
@@ -83,7 +83,7 @@ const TAKEOVER: Scenario = Scenario {
     owners: &[A, B],
     lists: [List::Complete; 2],
     restarting: NO_POD,
-    ending: Ending::Recorded,
+    is_restart_reported: false,
     has_timers: true,
     asks_in_steps: true,
     skips: 0,
@@ -120,13 +120,13 @@ const RECREATED_BOUNDARY: Scenario = Scenario {
 
 /// The pod leads, restarts and leads again, perhaps while no operator runs.
 const MISSED_TERM: Scenario = Scenario {
-    ending: Ending::Reported,
+    is_restart_reported: true,
     ..returning(&[A, B, B])
 };
 const RESTART_BEFORE_ENFORCEMENT: Scenario = Scenario {
     owners: &[A, A],
     restarting: A,
-    ending: Ending::Reported,
+    is_restart_reported: true,
     has_timers: false,
     ..RECREATED_BOUNDARY
 };
@@ -272,12 +272,13 @@ fn handover_holds_when_only_the_kubelet_has_seen_a_restart() {
     assert_holds(RESTART_BEFORE_ENFORCEMENT);
 }
 
-/// A pod that returns during a drain does not restart its timer, or a crash loop would keep the fence closed.
+/// The Role does not know the pod as a former owner, so the drain's timer may be older than the restart.
 #[test]
-fn a_request_that_is_kept_beyond_the_full_drain_is_a_stale_write() {
+fn a_term_that_is_missed_during_a_drain_can_leave_a_kept_request() {
     let scenario = Scenario {
-        ending: Ending::WithLateRequest,
-        ..returning(&[A, B, A])
+        owners: &[A, C, B, B],
+        asks_in_steps: false,
+        ..MISSED_TERM
     };
     assert!(history(scenario, None, NO_STALE_WRITE).is_some());
 }
@@ -343,6 +344,7 @@ fn detects_each_removed_rule_for_a_former_owners_pod() {
         (Defect::OnlySamePodIsFormer, &[A, NO_POD, A]),
         (Defect::VacancySkipsDrain, &[A, NO_POD, A]),
         (Defect::OnlyAdmittedPodsAreFormer, &[A, B, B]),
+        (Defect::ReturningPodKeepsTimer, &[A, B, A]),
     ] {
         assert_detected(defect, returning(owners), NO_STALE_WRITE);
     }

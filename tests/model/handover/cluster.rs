@@ -7,7 +7,7 @@
 //! - A cancelled write is stored before a later barrier through the same server.
 //! - No write outlasts a timer that was started after its admission.
 //! - A proxy or a lost network keeps requests of a process that has ended, and delivers them at any time. None is kept
-//!   beyond a timer that was started after that end, or, in most scenarios, beyond a full drain.
+//!   beyond a timer that was started after that end.
 
 /// A set of pods, one bit each. It may also hold [`ENDED_PROCESS`].
 pub type Pods = u8;

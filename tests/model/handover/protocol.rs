@@ -42,6 +42,8 @@ pub enum Defect {
     VacancySkipsDrain,
     /// An owner that lost the lock during its drain does not count as a former one.
     OnlyAdmittedPodsAreFormer,
+    /// A former owner's pod that returns during a drain waits only for the rest of it.
+    ReturningPodKeepsTimer,
     /// A restart that the kubelet has just reported does not rule out asking.
     RestartIsIgnored,
 
@@ -57,17 +59,6 @@ pub enum Defect {
     ReleaseDropsEpoch,
 }
 
-/// What is known about a process that ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
-    /// The Role has recorded its pod, and the kubelet reports nothing.
-    Recorded,
-    /// The kubelet reports it, and the Role may have missed its term.
-    Reported,
-    /// Like `Reported`, but a request that it sent during a drain may arrive after that drain.
-    WithLateRequest,
-}
-
 /// The bounds of one check.
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
@@ -76,7 +67,8 @@ pub struct Scenario {
     pub lists: [List; 2],
     /// The pod whose process can be replaced once, after it has led.
     pub restarting: Pods,
-    pub ending: Ending,
+    /// Whether the kubelet reports that restart in time. If not, the Role must have recorded the pod before it.
+    pub is_restart_reported: bool,
     /// Whether a wait can take its full time.
     pub has_timers: bool,
     /// Whether other events can fall between the lists and barriers of one wait. That multiplies the states by ten.
@@ -369,7 +361,7 @@ impl Handover {
         let owners = &self.scenario.owners[..=state.issued];
         let epoch = owners.iter().rposition(|owner| *owner == pod)?;
         let is_recorded = state.cluster.revisions.iter().any(|role| role.pod == pod);
-        require((is_recorded && role.enforces) || self.scenario.ending != Ending::Recorded)?;
+        require((is_recorded && role.enforces) || self.scenario.is_restart_reported)?;
 
         state.cluster.restart(pod, epoch);
         state.for_each_wait(|wait| wait.timer.note_restart(pod));
@@ -415,9 +407,11 @@ impl Handover {
         let is_full = returns && !self.has(Defect::FormerPodAsks);
         match previous.drain {
             Some(_) if self.has(Defect::TakeoverEndsDrain) => None,
-            Some(drain) => Some(Drain { is_full, ..drain }),
+            Some(drain) if !returns || self.has(Defect::ReturningPodKeepsTimer) => {
+                Some(Drain { is_full, ..drain })
+            }
             None if self.has(Defect::NoDrain) || (previous.pod == NO_POD && !returns) => None,
-            None => Some(Drain { id, is_full }),
+            _ => Some(Drain { id, is_full }),
         }
     }
 
@@ -436,7 +430,7 @@ impl Handover {
 
     /// Whether the kubelet shows that the owner's pod has just restarted.
     fn has_recent_restart(&self, cluster: &Cluster) -> bool {
-        self.scenario.ending != Ending::Recorded
+        self.scenario.is_restart_reported
             && cluster.restart.is_some_and(|restart| {
                 restart.has_kept_requests && restart.pod == cluster.role().pod
             })
@@ -493,7 +487,7 @@ impl Handover {
                     require(
                         wait.began_confirmed || self.has(Defect::TimerStartsBeforeConfirmation),
                     )?;
-                    self.expire(cluster, purpose, wait.timer);
+                    cluster.expire(wait.timer);
                 }
                 self.end_wait(
                     cluster,
@@ -535,12 +529,6 @@ impl Handover {
         }
         answer.is_list_clear = true;
         Some(())
-    }
-
-    fn expire(&self, cluster: &mut Cluster, purpose: Purpose, mut timer: Timer) {
-        timer.began_after_restart |=
-            purpose == Purpose::Drain && self.scenario.ending != Ending::WithLateRequest;
-        cluster.expire(timer);
     }
 
     /// Opens the fence, or allows the proof.
@@ -588,11 +576,13 @@ impl Handover {
         require(role.unsettled.is_some() || self.has(Defect::WithdrawalIsNotStored))?;
 
         // The full time has passed since the drain began, but the skipped server may have admitted anything.
-        let timer = Timer {
+        let began_in = cluster.revisions[role.drain?.id].epoch;
+        cluster.expire(Timer {
             admitted_since: Pods::MAX,
-            began_after_restart: false,
-        };
-        self.expire(cluster, Purpose::Drain, timer);
+            began_after_restart: cluster.restart.is_some_and(|restart| {
+                self.scenario.owners[began_in] == restart.pod && restart.epoch < began_in
+            }),
+        });
 
         let unsettled = match self.defect {
             Some(Defect::SkipLeavesRoleSettled) => None,
