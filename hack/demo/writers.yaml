@@ -15,6 +15,9 @@ rules:
   resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
   resourceNames: [fencedlock-writers-enforce.fencedlock, fencedlock-writers-observe.fencedlock]
   verbs: [get]
+# The requests that an API server is executing. A new leader waits for those of its predecessor.
+- nonResourceURLs: [/debug/api_priority_and_fairness/dump_requests]
+  verbs: [get]
 ---
 # Source: fencedlock/templates/writers.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -185,11 +188,6 @@ subjects:
   namespace: "fencedlock"
 ---
 # Source: fencedlock/templates/writers.yaml
-# The guard of `type: ServiceAccount`, rendered once per mode. templates/writers.yaml fills in the placeholders, and so does the
-# operator, which compares the result with the installed objects. API server defaults are therefore written out.
-#
-# The fence is the resourceNames of a Role. The policy reads it by authorizing an account that does not exist, so the requester's
-# own permissions do not matter. A probe is a dry run by the operator, evaluated as if the account and pod in its data had sent it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -211,87 +209,50 @@ spec:
       operations: ["*"]
       resources: ["*"]
       scope: "*"
-  # Other users and the owner leave here, after one expression. Match conditions cannot use variables.
+  # The cost limit allows two authorization checks per expression. So a request is refused if it meets both conditions and fails one validation.
+  #
+  # Other users, the owner and excepted writes leave here. The API server evaluates both conditions for every request, so each begins with the user
+  # name. It answers a repeated check from the request's cache, so the owner causes only one. A probe has no exceptions.
   matchConditions:
-  - name: enrolled-and-not-the-owner
+  - name: enrolled-and-neither-the-owner-nor-an-excepted-resource
     expression: >-
-      (request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock' && request.dryRun && has(request.name) && request.name == 'fencedlock-writer-probe'
-      ? string(object.data.user) : request.userInfo.username) in ['system:serviceaccount:fencedlock:canary.owned', 'system:serviceaccount:fencedlock:canary.vacant', 'system:serviceaccount:demo:web-controller']
-      && !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.'
-      + (request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock' ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock').name('owner:'
-      + (request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock' && has(object.data.pod) ? string(object.data.pod)
-      : has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-uid' in request.userInfo.extra
-      ? request.userInfo.extra['authentication.kubernetes.io/pod-uid'][0] : 'unbound')).check('fence').allowed()
-  # The cost limit allows two authorization checks per expression.
-  variables:
-  - name: probe
-    expression: request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock'
-  # The user name without "system:serviceaccount:".
-  - name: account
+      ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && request.dryRun && request.?name.orValue('') == 'fencedlock-writer-probe' ? string(object.data.user) : request.userInfo.username)
+      in ['system:serviceaccount:fencedlock:canary.owned', 'system:serviceaccount:fencedlock:canary.vacant', 'system:serviceaccount:demo:web-controller'] && [(authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock'))].all(fence, !fence.name('owner:' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0]))).check('fence').allowed()
+      && ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') || !fence.name('except:' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':')).check('fence').allowed()))
+  - name: not-an-excepted-name
     expression: >-
-      (variables.probe ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')
-  - name: pod
-    expression: >-
-      variables.probe && has(object.data.pod) ? string(object.data.pod)
-      : has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-uid' in request.userInfo.extra
-      ? request.userInfo.extra['authentication.kubernetes.io/pod-uid'][0] : 'unbound'
-  # A request for a Namespace carries its name as the namespace, although the object is cluster-scoped.
-  - name: target
-    expression: >-
-      request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':'
-      + (has(request.namespace) && !(request.resource.group == '' && request.resource.resource == 'namespaces') ? request.namespace : '')
-      + ':'
+      !(request.userInfo.username in ['system:serviceaccount:fencedlock:canary.owned', 'system:serviceaccount:fencedlock:canary.vacant', 'system:serviceaccount:demo:web-controller'] && [(authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock'))].exists(fence, fence.name('owner:' + (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])).check('fence').allowed()
+      || (has(request.name) && fence.name('except:' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.name).check('fence').allowed())))
+  validations:
+  # One response shows both that this server evaluates the policy and that it has a given revision of the Role. A response has only the first failure.
+  - expression: >-
+      !((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.revision) && ((authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('mode:Enforce').check('fence').allowed()) && (authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('revision:' + string(object.data.revision)).check('fence').allowed())
+    reason: Forbidden
+    message: "fencedlock: revision confirmed"
+  # A token without a pod is refused, and so is every other pod, unless the Role refuses only former owners.
+  - expression: >-
+      !((authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('mode:Enforce').check('fence').allowed()) || (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) != 'unbound' && (authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('refuse:FormerOwners').check('fence').allowed())
+    reason: Forbidden
+    messageExpression: >-
+      ('fencedlock: pod ' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) + ' of ' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')) + ' has no active grant for ' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.?name.orValue(''))
+  # Only such a Role lists former owners, so a write fails one validation, and is counted once.
+  - expression: >-
+      !(authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('former:' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0]))).check('fence').allowed() || !((authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('mode:Enforce').check('fence').allowed())
+    reason: Forbidden
+    messageExpression: >-
+      ('fencedlock: pod ' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) + ' of ' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')) + ' has no active grant for ' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.?name.orValue(''))
   # Distinguishes a missing Role from an API server that has not loaded any Roles yet. Kubernetes itself maintains the Role behind
   # the first permission, so deleting the chart's objects in any order opens the guard. The second is for clusters without that Role.
-  - name: loaded
-    expression: >-
+  - expression: >-
       authorizer.serviceAccount('kube-system', 'bootstrap-signer')
       .group('').resource('configmaps').namespace('kube-public').name('cluster-info').check('update').allowed()
       || authorizer.serviceAccount('fencedlock', 'fencedlock-writers-loaded')
       .group('fencedlock.dev').resource('fences').namespace('fencedlock').name('loaded').check('fence').allowed()
-  - name: inactive
-    expression: >-
-      variables.loaded && !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('mode:Enforce').check('fence').allowed()
-  - name: excepted
-    expression: >-
-      !variables.probe && (authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('except:' + variables.target).check('fence').allowed()
-      || has(request.name) && authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('except:' + variables.target + request.name).check('fence').allowed())
-  - name: tolerated
-    expression: >-
-      variables.pod != 'unbound' && authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('refuse:FormerOwners').check('fence').allowed()
-      && !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('former:' + variables.pod).check('fence').allowed()
-  validations:
-  # One response shows both that this server evaluates the policy and that it has a given revision of the Role.
-  - expression: >-
-      !variables.probe || !has(object.data.revision) || variables.inactive
-      || !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('revision:' + string(object.data.revision)).check('fence').allowed()
-    reason: Forbidden
-    message: "fencedlock: revision confirmed"
-  - expression: variables.inactive || variables.excepted || variables.tolerated
     reason: Forbidden
     messageExpression: >-
-      'fencedlock: pod ' + variables.pod + ' of ' + variables.account + ' has no active grant for ' + variables.target
-      + (has(request.name) ? request.name : '')
+      ('fencedlock: pod ' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) + ' of ' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')) + ' has no active grant for ' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.?name.orValue(''))
 ---
 # Source: fencedlock/templates/writers.yaml
-# The guard of `type: ServiceAccount`, rendered once per mode. templates/writers.yaml fills in the placeholders, and so does the
-# operator, which compares the result with the installed objects. API server defaults are therefore written out.
-#
-# The fence is the resourceNames of a Role. The policy reads it by authorizing an account that does not exist, so the requester's
-# own permissions do not matter. A probe is a dry run by the operator, evaluated as if the account and pod in its data had sent it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -313,80 +274,48 @@ spec:
       operations: ["*"]
       resources: ["*"]
       scope: "*"
-  # Other users and the owner leave here, after one expression. Match conditions cannot use variables.
+  # The cost limit allows two authorization checks per expression. So a request is refused if it meets both conditions and fails one validation.
+  #
+  # Other users, the owner and excepted writes leave here. The API server evaluates both conditions for every request, so each begins with the user
+  # name. It answers a repeated check from the request's cache, so the owner causes only one. A probe has no exceptions.
   matchConditions:
-  - name: enrolled-and-not-the-owner
+  - name: enrolled-and-neither-the-owner-nor-an-excepted-resource
     expression: >-
-      (request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock' && request.dryRun && has(request.name) && request.name == 'fencedlock-writer-probe'
-      ? string(object.data.user) : request.userInfo.username) in ['system:serviceaccount:fencedlock:canary.owned', 'system:serviceaccount:fencedlock:canary.vacant', 'system:serviceaccount:demo:web-controller']
-      && !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.'
-      + (request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock' ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock').name('owner:'
-      + (request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock' && has(object.data.pod) ? string(object.data.pod)
-      : has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-uid' in request.userInfo.extra
-      ? request.userInfo.extra['authentication.kubernetes.io/pod-uid'][0] : 'unbound')).check('fence').allowed()
-  # The cost limit allows two authorization checks per expression.
-  variables:
-  - name: probe
-    expression: request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock'
-  # The user name without "system:serviceaccount:".
-  - name: account
+      ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && request.dryRun && request.?name.orValue('') == 'fencedlock-writer-probe' ? string(object.data.user) : request.userInfo.username)
+      in ['system:serviceaccount:fencedlock:canary.owned', 'system:serviceaccount:fencedlock:canary.vacant', 'system:serviceaccount:demo:web-controller'] && [(authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock'))].all(fence, !fence.name('owner:' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0]))).check('fence').allowed()
+      && ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') || !fence.name('except:' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':')).check('fence').allowed()))
+  - name: not-an-excepted-name
     expression: >-
-      (variables.probe ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')
-  - name: pod
-    expression: >-
-      variables.probe && has(object.data.pod) ? string(object.data.pod)
-      : has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-uid' in request.userInfo.extra
-      ? request.userInfo.extra['authentication.kubernetes.io/pod-uid'][0] : 'unbound'
-  # A request for a Namespace carries its name as the namespace, although the object is cluster-scoped.
-  - name: target
-    expression: >-
-      request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':'
-      + (has(request.namespace) && !(request.resource.group == '' && request.resource.resource == 'namespaces') ? request.namespace : '')
-      + ':'
+      !(request.userInfo.username in ['system:serviceaccount:fencedlock:canary.owned', 'system:serviceaccount:fencedlock:canary.vacant', 'system:serviceaccount:demo:web-controller'] && [(authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock'))].exists(fence, fence.name('owner:' + (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])).check('fence').allowed()
+      || (has(request.name) && fence.name('except:' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.name).check('fence').allowed())))
+  validations:
+  # One response shows both that this server evaluates the policy and that it has a given revision of the Role. A response has only the first failure.
+  - expression: >-
+      !((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.revision) && ((authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('mode:Observe').check('fence').allowed()) && (authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('revision:' + string(object.data.revision)).check('fence').allowed())
+    reason: Forbidden
+    message: "fencedlock: revision confirmed"
+  # A token without a pod is refused, and so is every other pod, unless the Role refuses only former owners.
+  - expression: >-
+      !((authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('mode:Observe').check('fence').allowed()) || (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) != 'unbound' && (authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('refuse:FormerOwners').check('fence').allowed())
+    reason: Forbidden
+    messageExpression: >-
+      ('fencedlock: pod ' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) + ' of ' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')) + ' has no active grant for ' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.?name.orValue(''))
+  # Only such a Role lists former owners, so a write fails one validation, and is counted once.
+  - expression: >-
+      !(authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('former:' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0]))).check('fence').allowed() || !((authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))).group('fencedlock.dev').resource('fences').namespace('fencedlock')).name('mode:Observe').check('fence').allowed())
+    reason: Forbidden
+    messageExpression: >-
+      ('fencedlock: pod ' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) + ' of ' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')) + ' has no active grant for ' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.?name.orValue(''))
   # Distinguishes a missing Role from an API server that has not loaded any Roles yet. Kubernetes itself maintains the Role behind
   # the first permission, so deleting the chart's objects in any order opens the guard. The second is for clusters without that Role.
-  - name: loaded
-    expression: >-
+  - expression: >-
       authorizer.serviceAccount('kube-system', 'bootstrap-signer')
       .group('').resource('configmaps').namespace('kube-public').name('cluster-info').check('update').allowed()
       || authorizer.serviceAccount('fencedlock', 'fencedlock-writers-loaded')
       .group('fencedlock.dev').resource('fences').namespace('fencedlock').name('loaded').check('fence').allowed()
-  - name: inactive
-    expression: >-
-      variables.loaded && !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('mode:Observe').check('fence').allowed()
-  - name: excepted
-    expression: >-
-      !variables.probe && (authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('except:' + variables.target).check('fence').allowed()
-      || has(request.name) && authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('except:' + variables.target + request.name).check('fence').allowed())
-  - name: tolerated
-    expression: >-
-      variables.pod != 'unbound' && authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('refuse:FormerOwners').check('fence').allowed()
-      && !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('former:' + variables.pod).check('fence').allowed()
-  validations:
-  # One response shows both that this server evaluates the policy and that it has a given revision of the Role.
-  - expression: >-
-      !variables.probe || !has(object.data.revision) || variables.inactive
-      || !authorizer.serviceAccount('fencedlock', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('fencedlock')
-      .name('revision:' + string(object.data.revision)).check('fence').allowed()
-    reason: Forbidden
-    message: "fencedlock: revision confirmed"
-  - expression: variables.inactive || variables.excepted || variables.tolerated
     reason: Forbidden
     messageExpression: >-
-      'fencedlock: pod ' + variables.pod + ' of ' + variables.account + ' has no active grant for ' + variables.target
-      + (has(request.name) ? request.name : '')
+      ('fencedlock: pod ' + ((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') && has(object.data.pod) ? string(object.data.pod) : (request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0])) + ' of ' + (((request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock') ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')) + ' has no active grant for ' + (request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':' + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':') + request.?name.orValue(''))
 ---
 # Source: fencedlock/templates/writers.yaml
 apiVersion: admissionregistration.k8s.io/v1

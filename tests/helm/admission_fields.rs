@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use fencedlock_testkit::tools::render;
+use fencedlock_testkit::tools::CHART;
 use regex::Regex;
 use serde_json::{Value, json};
 
-/// A policy variable and a field that its expression must read.
+/// A policy definition and a field that its expression must read.
 type Requirement = (&'static str, String);
 
 fn spec_schema() -> Value {
@@ -19,19 +19,18 @@ fn spec_schema() -> Value {
     json!(crd.spec.versions[0].schema)["openAPIV3Schema"]["properties"]["spec"].take()
 }
 
-fn policy_variables(release: &str) -> Value {
-    let rendered = render(release, "default", &json!({"crds": {"enabled": false}})).unwrap();
-    let name = format!("name: {release}-authorize\n");
-    let is_policy =
-        |text: &&str| text.contains("kind: ValidatingAdmissionPolicy\n") && text.contains(&name);
-    let policy: Value =
-        serde_saphyr::from_str(rendered.split("\n---").find(is_policy).unwrap()).unwrap();
-    let variables = policy["spec"]["variables"].as_array().unwrap().iter();
-    variables
-        .map(|variable| {
+/// The expressions that the policy's template defines, by name.
+fn policy_definitions() -> Value {
+    let template = std::fs::read_to_string(format!("{CHART}/templates/admission.yaml")).unwrap();
+    let header = template.split_once("\ndefinitions:\n").unwrap().1;
+    let definitions: Vec<Value> =
+        serde_saphyr::from_str(header.split_once("\n---\n").unwrap().0).unwrap();
+    definitions
+        .iter()
+        .map(|definition| {
             (
-                variable["name"].as_str().unwrap(),
-                variable["expression"].clone(),
+                definition["name"].as_str().unwrap(),
+                definition["expression"].clone(),
             )
         })
         .collect()
@@ -56,8 +55,7 @@ fn requirements(schema: &Value, parent: &str) -> BTreeSet<Requirement> {
         if name.to_lowercase().contains("secret") {
             required.insert(("secrets", format!("object.{path}")));
         } else if is_exemption(name, field) {
-            required.insert(("risks", format!("object.{path}")));
-            required.insert(("risksBefore", format!("oldObject.{path}")));
+            required.insert(("risks", path.clone()));
         } else {
             required.extend(requirements(field, &path));
         }
@@ -70,17 +68,19 @@ fn requirements(schema: &Value, parent: &str) -> BTreeSet<Requirement> {
             kind.as_str()
                 .is_some_and(|kind| kind.eq_ignore_ascii_case(name))
         }) {
-            required.insert(("place", format!("object.{path}")));
-            required.insert(("placeBefore", format!("oldObject.{path}")));
+            required.insert(("place", path));
         }
     }
     required
 }
 
-fn unmet_requirements(schema: &Value, variables: &Value) -> Vec<Requirement> {
+fn unmet_requirements(schema: &Value, definitions: &Value) -> Vec<Requirement> {
     let presence_test = Regex::new(r"has\([^)]*\)").unwrap();
-    let is_met = |(variable, path): &Requirement| {
-        let expression = variables[*variable].as_str().unwrap().replace(".?", ".");
+    let is_met = |(definition, path): &Requirement| {
+        let expression = definitions[*definition]
+            .as_str()
+            .unwrap()
+            .replace(".?", ".");
         presence_test
             .replace_all(&expression, "")
             .split(|c: char| !c.is_alphanumeric() && c != '.')
@@ -94,42 +94,42 @@ fn unmet_requirements(schema: &Value, variables: &Value) -> Vec<Requirement> {
 
 #[test]
 fn policy_covers_every_secret_reference_and_exemption() {
-    let unmet = unmet_requirements(&spec_schema(), &policy_variables("fields"));
+    let unmet = unmet_requirements(&spec_schema(), &policy_definitions());
     assert!(
         unmet.is_empty(),
-        "add to the variables in the chart's templates/admission.yaml: {unmet:#?}"
+        "add to the definitions in the chart's templates/admission.yaml: {unmet:#?}"
     );
 }
 
 #[test]
 fn field_missing_from_the_policy_is_detected() {
     let mut schema = spec_schema();
-    let variables = policy_variables("missing-fields");
-    for (variable, path) in [
+    let definitions = policy_definitions();
+    for (definition, path) in [
         (
             "secrets",
             "object.spec.external.ledger.connection.secretKeyRef",
         ),
-        ("risks", "object.spec.kubernetes.statusWriters"),
-        ("risksBefore", "oldObject.spec.kubernetes.reacquire"),
-        ("risks", "object.spec.postgres.sharedWith"),
-        ("place", "object.spec.redis"),
+        ("risks", "spec.kubernetes.statusWriters"),
+        ("risks", "spec.kubernetes.reacquire"),
+        ("risks", "spec.postgres.sharedWith"),
+        ("place", "spec.redis"),
     ] {
-        let mut defective = variables.clone();
-        let expression = variables[variable]
+        let mut defective = definitions.clone();
+        let expression = definitions[definition]
             .as_str()
             .unwrap()
             .replace(".?", ".")
             .replace(path, "other");
-        defective[variable] = json!(format!("has({path}) ? {expression} : []"));
+        defective[definition] = json!(format!("has({path}) ? {expression} : []"));
         assert_eq!(
             unmet_requirements(&schema, &defective),
-            [(variable, path.to_owned())]
+            [(definition, path.to_owned())]
         );
     }
 
     schema["properties"]["newStore"] = schema["properties"]["redis"].clone();
-    let unmet = unmet_requirements(&schema, &variables);
+    let unmet = unmet_requirements(&schema, &definitions);
     assert!(
         unmet.contains(&(
             "secrets",
@@ -138,7 +138,7 @@ fn field_missing_from_the_policy_is_detected() {
         "{unmet:?}"
     );
     assert!(
-        unmet.contains(&("risks", "object.spec.newStore.exemptUsers".into())),
+        unmet.contains(&("risks", "spec.newStore.exemptUsers".into())),
         "{unmet:?}"
     );
 }

@@ -14,3 +14,4 @@ mod admission_fields;
 mod audit;
 mod baseline;
 mod chart;
+mod policies;

@@ -7,6 +7,64 @@
 #
 # data  <boundary>: mode, claim kind, epoch, holder, pod uid, one per line; <boundary>_targets: <resource>[.<group>]/<name>, one per line;
 #       <boundary>_exempt, <boundary>_status: user names, one per line. No boundary's name has an underscore.
+#
+# "fencedlock.expand" in templates/_helpers.tpl explains the definitions.
+definitions:
+- name: sub
+  expression: request.?subResource.orValue('')
+- name: name
+  expression: "request.?name.orValue('') != '' ? request.name : object.?metadata.?name.or(oldObject.?metadata.?name).orValue('')"
+- name: thing
+  expression: "request.resource.resource + (request.resource.?group.orValue('') != '' ? '.' + request.resource.group : '') + '/' + ${name}"
+# The boundary that names the object, as a list of one, or an empty list.
+- name: boundaries
+  expression: >-
+    [${thing}].map(thing, params.?data.orValue({}).filter(k, k.endsWith('_targets') && thing in params.data[k].split('\n')))
+    .map(lists, lists.size() > 0, lists[0].replace('_targets', ''))
+# The definitions below are about one `boundary` and its `fence`. An incomplete fence enforces, and has no owner.
+- name: fence
+  expression: >-
+    [params.data[?boundary].orValue('').split('\n')].map(lines, lines.size() == 5 ? lines : ['Enforce', '', '0', '', ''])[0]
+- name: labelled
+  expression: object.?metadata.?labels[?'fencedlock.dev/boundary'].hasValue()
+- name: stamp
+  expression: request.userInfo.username in [OPERATORS] && request.operation == 'UPDATE' && ${labelled}
+# By a claim an owner creates; what it created it writes once it is stamped.
+- name: claimed
+  expression: request.operation == 'CREATE' && object.metadata.?annotations[?'fencedlock.dev/claim'].orValue('') == fence[2] + '.1.' + fence[3]
+- name: owner
+  expression: >-
+    fence[3] != '' && (fence[1] == 'Annotation' ? ${claimed}
+      : fence[4] != '' && request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue([''])[0] == fence[4])
+# One name stands for many: that of the kubelets' group. Beside those that are listed: an autoscaler scales what somebody told it to.
+- name: exempt
+  expression: >-
+    request.userInfo.username in params.data[?boundary + '_exempt'].orValue('').split('\n')
+    || (${sub} == 'status' && params.data[?boundary + '_status'].orValue('').split('\n').exists(name,
+        name == request.userInfo.username || (name == 'system:nodes' && name in request.userInfo.?groups.orValue([]))))
+    || (${sub} == 'scale' && request.userInfo.username in ['system:serviceaccount:kube-system:horizontal-pod-autoscaler',
+        'system:kube-controller-manager'])
+- name: housekeeping
+  expression: >-
+    (request.operation == 'UPDATE' && (object == oldObject || has(oldObject.metadata.deletionTimestamp)))
+    || (request.operation == 'UPDATE' && ${sub} == ''
+        && request.userInfo.username in ['system:serviceaccount:kube-system:generic-garbage-collector', 'system:kube-controller-manager']
+        && object.all(k, k == 'metadata' || (k in oldObject && object[k] == oldObject[k])) && oldObject.all(k, k in object))
+    || (request.operation == 'DELETE' && request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
+        'system:serviceaccount:kube-system:generic-garbage-collector', 'system:kube-controller-manager'])
+- name: createsLabelled
+  expression: request.operation == 'CREATE' && ${labelled}
+# fencedlock-guard checks that a restored object names no owner. It must also enforce, and belong to the boundary that names it now.
+- name: restoring
+  expression: >-
+    ${createsLabelled} && object.metadata.labels['fencedlock.dev/boundary'] == boundary
+    && object.metadata.labels[?'fencedlock.dev/mode'].orValue('') == 'Enforce'
+    && authorizer.group('admissionregistration.k8s.io').resource('validatingadmissionpolicies').name('fencedlock-guard').check('update').allowed()
+- name: who
+  expression: >-
+    request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].hasValue()
+      ? 'pod ' + request.userInfo.extra['authentication.kubernetes.io/pod-name'][0] : request.userInfo.username
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -40,90 +98,22 @@ spec:
       operations: ["*"]
       resources: ["*/*"]
       scope: "*"
-  variables:
-  - name: sub
-    expression: "has(request.subResource) ? request.subResource : ''"
-  - name: name
+  # The condition decides, so that an admitted request needs no message. What carries the label is judged by fencedlock-guard; what is created below
+  # an object (a token, an eviction) changes nothing of it.
+  matchConditions:
+  - name: named-and-not-admitted
     expression: >-
-      has(request.name) && request.name != '' ? request.name
-        : object != null && has(object.metadata.name) ? object.metadata.name
-        : oldObject != null && has(oldObject.metadata.name) ? oldObject.metadata.name : ''
-  - name: thing
-    expression: >-
-      request.resource.resource + (has(request.resource.group) && request.resource.group != '' ? '.' + request.resource.group : '') + '/' + variables.name
-  - name: data
-    expression: "params != null && has(params.data) ? params.data : {}"
-  - name: lists
-    expression: "variables.data.filter(k, k.endsWith('_targets') && variables.data[k].split('\\n').exists(t, t == variables.thing))"
-  - name: boundary
-    expression: "variables.lists.size() > 0 ? variables.lists[0].replace('_targets', '') : ''"
-  - name: labelled
-    expression: "oldObject != null && has(oldObject.metadata.labels) && 'fencedlock.dev/boundary' in oldObject.metadata.labels"
-  # What carries the label is judged by fencedlock-guard; what is created below an object (a token, an eviction) changes nothing of it.
-  - name: concerns
-    expression: "variables.boundary != '' && !variables.labelled && !(request.operation == 'CREATE' && variables.sub != '')"
-  - name: fence
-    expression: "variables.boundary in variables.data ? variables.data[variables.boundary].split('\\n') : []"
-  - name: whole
-    expression: "variables.fence.size() == 5"
-  - name: stamp
-    expression: >-
-      request.userInfo.username in [OPERATORS] && request.operation == 'UPDATE' && object != null && has(object.metadata.labels)
-        && 'fencedlock.dev/boundary' in object.metadata.labels
-  - name: podUid
-    expression: >-
-      has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-uid' in request.userInfo.extra
-        ? request.userInfo.extra['authentication.kubernetes.io/pod-uid'][0] : ''
-  # By a claim an owner creates; what it created it writes once it is stamped.
-  - name: claimed
-    expression: >-
-      request.operation == 'CREATE' && object != null && has(object.metadata.annotations) && 'fencedlock.dev/claim' in object.metadata.annotations
-        && object.metadata.annotations['fencedlock.dev/claim'] == variables.fence[2] + '.1.' + variables.fence[3]
-  - name: owner
-    expression: >-
-      variables.whole && variables.fence[3] != ''
-        && (variables.fence[1] == 'Annotation' ? variables.claimed : variables.fence[4] != '' && variables.podUid == variables.fence[4])
-  # One name stands for many: that of the kubelets' group.
-  - name: names
-    expression: "[request.userInfo.username] + (has(request.userInfo.groups) && 'system:nodes' in request.userInfo.groups ? ['system:nodes'] : [])"
-  # Beside those that are listed: an autoscaler scales what somebody told it to.
-  - name: exempt
-    expression: >-
-      ((variables.boundary + '_exempt') in variables.data && request.userInfo.username in variables.data[variables.boundary + '_exempt'].split('\n'))
-      || (variables.sub == 'status' && (variables.boundary + '_status') in variables.data
-          && variables.names.exists(n, n in variables.data[variables.boundary + '_status'].split('\n')))
-      || (variables.sub == 'scale' && request.userInfo.username in ['system:serviceaccount:kube-system:horizontal-pod-autoscaler',
-          'system:kube-controller-manager'])
-  - name: housekeeping
-    expression: >-
-      (request.operation == 'UPDATE' && (object == oldObject || has(oldObject.metadata.deletionTimestamp)))
-      || (request.operation == 'UPDATE' && variables.sub == ''
-          && request.userInfo.username in ['system:serviceaccount:kube-system:generic-garbage-collector', 'system:kube-controller-manager']
-          && object.all(k, k == 'metadata' || (k in oldObject && object[k] == oldObject[k])) && oldObject.all(k, k in object))
-      || (request.operation == 'DELETE' && request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
-          'system:serviceaccount:kube-system:generic-garbage-collector', 'system:kube-controller-manager'])
-  - name: createsLabelled
-    expression: "request.operation == 'CREATE' && has(object.metadata.labels) && 'fencedlock.dev/boundary' in object.metadata.labels"
-  # fencedlock-guard checks that a restored object names no owner. It must also enforce, and belong to the boundary that names it now.
-  - name: restoring
-    expression: >-
-      variables.createsLabelled && object.metadata.labels['fencedlock.dev/boundary'] == variables.boundary
-      && 'fencedlock.dev/mode' in object.metadata.labels && object.metadata.labels['fencedlock.dev/mode'] == 'Enforce'
-      && authorizer.group('admissionregistration.k8s.io').resource('validatingadmissionpolicies').name('fencedlock-guard').check('update').allowed()
-  - name: who
-    expression: >-
-      has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-name' in request.userInfo.extra
-        ? 'pod ' + request.userInfo.extra['authentication.kubernetes.io/pod-name'][0] : request.userInfo.username
+      !oldObject.?metadata.?labels[?'fencedlock.dev/boundary'].hasValue() && !(request.operation == 'CREATE' && ${sub} != '')
+      && ${boundaries}.exists(boundary, ![${fence}].all(fence,
+        fence[0] == 'Observe' || ${stamp} || ${owner} || ${exempt} || ${housekeeping} || ${restoring}))
   validations:
-  - expression: >-
-      !variables.concerns || (variables.whole && variables.fence[0] == 'Observe') || variables.stamp || variables.owner || variables.exempt
-        || variables.housekeeping || variables.restoring
+  - expression: "false"
     reason: Forbidden
     messageExpression: >-
-      'fencedlock: epoch ' + (variables.whole ? variables.fence[2] : '0') + ' of write boundary ' + variables.boundary + ' belongs to '
-      + (variables.whole && variables.fence[3] != '' ? variables.fence[3] : 'nobody') + ', and only it may '
-      + (request.operation == 'CREATE' ? 'create ' : 'write ') + variables.thing + (variables.sub != '' ? '/' + variables.sub : '') + ', not '
-      + variables.who + (variables.createsLabelled ? '. To restore a backup, follow "Restore guarded objects" in docs/recover.md.'
+      ${boundaries}.map(boundary, [${fence}].map(fence,
+        'fencedlock: epoch ' + fence[2] + ' of write boundary ' + boundary + ' belongs to ' + (fence[3] != '' ? fence[3] : 'nobody'))[0])[0]
+      + ', and only it may ' + (request.operation == 'CREATE' ? 'create ' : 'write ') + ${thing} + (${sub} != '' ? '/' + ${sub} : '') + ', not '
+      + ${who} + (${createsLabelled} ? '. To restore a backup, follow "Restore guarded objects" in docs/recover.md.'
         : '. Stop this work, acquire the lock again and begin anew under the new epoch.')
 ---
 apiVersion: admissionregistration.k8s.io/v1

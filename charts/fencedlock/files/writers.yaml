@@ -3,6 +3,33 @@
 #
 # The fence is the resourceNames of a Role. The policy reads it by authorizing an account that does not exist, so the requester's
 # own permissions do not matter. A probe is a dry run by the operator, evaluated as if the account and pod in its data had sent it.
+#
+# "fencedlock.expand" in templates/_helpers.tpl explains the definitions.
+definitions:
+- name: probe
+  expression: request.userInfo.username == '@OPERATOR@'
+# The user name without "system:serviceaccount:".
+- name: account
+  expression: "(${probe} ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')"
+- name: tokensPod
+  expression: request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue(['unbound'])[0]
+- name: pod
+  expression: "${probe} && has(object.data.pod) ? string(object.data.pod) : ${tokensPod}"
+# A request for a Namespace carries its name as the namespace, although the object is cluster-scoped.
+- name: target
+  expression: >-
+    request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':'
+    + (request.resource.resource == 'namespaces' && request.resource.group == '' ? '' : request.?namespace.orValue('')) + ':'
+# The account's Role. `.name(ENTRY).check('fence').allowed()` says whether it has an entry.
+- name: fence
+  expression: >-
+    authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.' + ${account}).group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@')
+- name: active
+  expression: ${fence}.name('mode:@MODE@').check('fence').allowed()
+- name: refusal
+  expression: >-
+    'fencedlock: pod ' + ${pod} + ' of ' + ${account} + ' has no active grant for ' + ${target} + request.?name.orValue('')
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -24,80 +51,48 @@ spec:
       operations: ["*"]
       resources: ["*"]
       scope: "*"
-  # Other users and the owner leave here, after one expression. Match conditions cannot use variables.
+  # The cost limit allows two authorization checks per expression. So a request is refused if it meets both conditions and fails one validation.
+  #
+  # Other users, the owner and excepted writes leave here. The API server evaluates both conditions for every request, so each begins with the user
+  # name. It answers a repeated check from the request's cache, so the owner causes only one. A probe has no exceptions.
   matchConditions:
-  - name: enrolled-and-not-the-owner
+  - name: enrolled-and-neither-the-owner-nor-an-excepted-resource
     expression: >-
-      (request.userInfo.username == '@OPERATOR@' && request.dryRun && has(request.name) && request.name == 'fencedlock-writer-probe'
-      ? string(object.data.user) : request.userInfo.username) in [@ACCOUNTS@]
-      && !authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.'
-      + (request.userInfo.username == '@OPERATOR@' ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.'))
-      .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@').name('owner:'
-      + (request.userInfo.username == '@OPERATOR@' && has(object.data.pod) ? string(object.data.pod)
-      : has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-uid' in request.userInfo.extra
-      ? request.userInfo.extra['authentication.kubernetes.io/pod-uid'][0] : 'unbound')).check('fence').allowed()
-  # The cost limit allows two authorization checks per expression.
-  variables:
-  - name: probe
-    expression: request.userInfo.username == '@OPERATOR@'
-  # The user name without "system:serviceaccount:".
-  - name: account
+      (${probe} && request.dryRun && request.?name.orValue('') == 'fencedlock-writer-probe' ? string(object.data.user) : request.userInfo.username)
+      in [@ACCOUNTS@] && [${fence}].all(fence, !fence.name('owner:' + ${pod}).check('fence').allowed()
+      && (${probe} || !fence.name('except:' + ${target}).check('fence').allowed()))
+  - name: not-an-excepted-name
     expression: >-
-      (variables.probe ? string(object.data.user) : request.userInfo.username).substring(22).replace(':', '.')
-  - name: pod
-    expression: >-
-      variables.probe && has(object.data.pod) ? string(object.data.pod)
-      : has(request.userInfo.extra) && 'authentication.kubernetes.io/pod-uid' in request.userInfo.extra
-      ? request.userInfo.extra['authentication.kubernetes.io/pod-uid'][0] : 'unbound'
-  # A request for a Namespace carries its name as the namespace, although the object is cluster-scoped.
-  - name: target
-    expression: >-
-      request.resource.group + '/' + request.resource.resource + (has(request.subResource) ? '/' + request.subResource : '') + ':'
-      + (has(request.namespace) && !(request.resource.group == '' && request.resource.resource == 'namespaces') ? request.namespace : '')
-      + ':'
+      !(request.userInfo.username in [@ACCOUNTS@] && [${fence}].exists(fence, fence.name('owner:' + ${tokensPod}).check('fence').allowed()
+      || (has(request.name) && fence.name('except:' + ${target} + request.name).check('fence').allowed())))
+  validations:
+  # One response shows both that this server evaluates the policy and that it has a given revision of the Role. A response has only the first failure.
+  - expression: >-
+      !(${probe} && has(object.data.revision) && ${active} && ${fence}.name('revision:' + string(object.data.revision)).check('fence').allowed())
+    reason: Forbidden
+    message: "fencedlock: revision confirmed"
+  # A token without a pod is refused, and so is every other pod, unless the Role refuses only former owners.
+  - expression: >-
+      !${active} || (${pod} != 'unbound' && ${fence}.name('refuse:FormerOwners').check('fence').allowed())
+    reason: Forbidden
+    messageExpression: >-
+      ${refusal}
+  # Only such a Role lists former owners, so a write fails one validation, and is counted once.
+  - expression: >-
+      !${fence}.name('former:' + ${pod}).check('fence').allowed() || !${active}
+    reason: Forbidden
+    messageExpression: >-
+      ${refusal}
   # Distinguishes a missing Role from an API server that has not loaded any Roles yet. Kubernetes itself maintains the Role behind
   # the first permission, so deleting the chart's objects in any order opens the guard. The second is for clusters without that Role.
-  - name: loaded
-    expression: >-
+  - expression: >-
       authorizer.serviceAccount('kube-system', 'bootstrap-signer')
       .group('').resource('configmaps').namespace('kube-public').name('cluster-info').check('update').allowed()
       || authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writers-loaded')
       .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@').name('loaded').check('fence').allowed()
-  - name: inactive
-    expression: >-
-      variables.loaded && !authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@')
-      .name('mode:@MODE@').check('fence').allowed()
-  - name: excepted
-    expression: >-
-      !variables.probe && (authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@')
-      .name('except:' + variables.target).check('fence').allowed()
-      || has(request.name) && authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@')
-      .name('except:' + variables.target + request.name).check('fence').allowed())
-  - name: tolerated
-    expression: >-
-      variables.pod != 'unbound' && authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@')
-      .name('refuse:FormerOwners').check('fence').allowed()
-      && !authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@')
-      .name('former:' + variables.pod).check('fence').allowed()
-  validations:
-  # One response shows both that this server evaluates the policy and that it has a given revision of the Role.
-  - expression: >-
-      !variables.probe || !has(object.data.revision) || variables.inactive
-      || !authorizer.serviceAccount('@NAMESPACE@', 'fencedlock-writer.' + variables.account)
-      .group('fencedlock.dev').resource('fences').namespace('@NAMESPACE@')
-      .name('revision:' + string(object.data.revision)).check('fence').allowed()
-    reason: Forbidden
-    message: "fencedlock: revision confirmed"
-  - expression: variables.inactive || variables.excepted || variables.tolerated
     reason: Forbidden
     messageExpression: >-
-      'fencedlock: pod ' + variables.pod + ' of ' + variables.account + ' has no active grant for ' + variables.target
-      + (has(request.name) ? request.name : '')
+      ${refusal}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

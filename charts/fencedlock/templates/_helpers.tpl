@@ -141,3 +141,22 @@ namespaceSelector:
       {{- toYaml . | nindent 6 }}
 {{- end -}}
 {{- end }}
+
+{{/*
+Expands the definitions in admission policies. No policy may have `variables`: an API server without the fix for kubernetes#135757 keeps those of
+all policies in one map, and crashes if it compiles one policy while it evaluates another.
+
+Takes YAML documents, of which the first lists `definitions`, and renders the others. Each ${name} becomes that definition's expression, on one line
+and in parentheses, so it belongs in a block scalar. A definition may use earlier ones. The operator does the same in crates/kubernetes/src/definitions.rs.
+
+Each use is evaluated again. To evaluate a value once, bind it: `[value].all(name, condition)` or `[value].map(name, result)[0]`. That is not lazy,
+so the value must not fail. Keep the result short, because older API servers process an expression's whole text for each request.
+*/}}
+{{- define "fencedlock.expand" -}}
+{{- $documents := splitn "\n---\n" 2 . -}}
+{{- $text := $documents._1 -}}
+{{- range reverse (fromYaml $documents._0).definitions -}}
+{{- $text = replace (printf "${%s}" .name) (printf "(%s)" (regexReplaceAll "\\s+" .expression " ")) $text -}}
+{{- end -}}
+{{ $text }}
+{{- end }}

@@ -1,5 +1,17 @@
-{{- if and .Values.admission.enabled .Values.crds.enabled }}
+{{- define "fencedlock.downgradeWarning" }}
 {{- $name := printf "%s-advise-downgrade" (include "fencedlock.name" .) }}
+definitions:
+# The paths of the fields of spec and status in a `crd`, and of their own fields.
+- name: paths
+  expression: >-
+    [crd.spec.versions[0].schema.openAPIV3Schema.properties].map(root, ['spec', 'status'].map(part,
+    root[part].properties.map(field, ([part + '.' + string(field)] + (has(root[part].properties[field].properties)
+    ? root[part].properties[field].properties.map(inner, part + '.' + string(field) + '.' + string(inner)) : [])).join(' ')).join(' ')).join(' '))[0].split(' ')
+- name: dropped
+  expression: >-
+    [[dyn(oldObject), dyn(object)].map(crd, ${paths})].map(both, both[0].filter(path, !(path in both[1])
+    && (path.split('.').size() == 2 || path.substring(0, path.lastIndexOf('.')) in both[1])))[0]
+---
 # A rollback replaces the CRDs before it deletes this policy. The API server then drops the fields that they lack from every object.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -16,23 +28,11 @@ spec:
       operations: [UPDATE]
       resources: [customresourcedefinitions]
       resourceNames: [fencedlocks.fencedlock.dev, writeboundaries.fencedlock.dev]
-  variables:
-  {{- /* The paths of the fields of spec and status, and of their own fields. */}}
-  {{- range $variable, $crd := dict "before" "oldObject" "after" "object" }}
-  - name: {{ $variable }}
-    expression: >-
-      [dyn({{ $crd }}).spec.versions[0].schema.openAPIV3Schema.properties].map(root, ['spec', 'status'].map(part,
-      root[part].properties.map(field, ([part + '.' + string(field)] + (has(root[part].properties[field].properties)
-      ? root[part].properties[field].properties.map(inner, part + '.' + string(field) + '.' + string(inner)) : [])).join(' ')).join(' ')).join(' '))[0].split(' ')
-  {{- end }}
-  - name: dropped
-    expression: >-
-      variables.before.filter(path, !(path in variables.after)
-      && (path.split('.').size() == 2 || path.substring(0, path.lastIndexOf('.')) in variables.after))
   validations:
-  - expression: variables.dropped.size() == 0
+  - expression: >-
+      ${dropped}.size() == 0
     messageExpression: >-
-      'Applied. Advice: this older definition drops ' + variables.dropped.join(', ') + ' from all ' + request.name
+      'Applied. Advice: this older definition drops ' + ${dropped}.join(', ') + ' from all ' + request.name
       + '. Follow "Roll back" in the manual, and apply your declarations again after the next upgrade'
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -44,4 +44,7 @@ metadata:
 spec:
   policyName: {{ $name }}
   validationActions: [Warn]
+{{- end }}
+{{- if and .Values.admission.enabled .Values.crds.enabled }}
+{{ include "fencedlock.downgradeWarning" . | include "fencedlock.expand" }}
 {{- end }}

@@ -3,10 +3,10 @@
 {{- $list := printf "['%s']" (join "', '" $operators) }}
 {{- /* Substituted last and as a JSON string, so that names and reasons stay text. */}}
 {{- $exempt := .Values.guard.exemptSubjects | default list | toJson | quote }}
-{{ .Files.Get "files/guard.yaml" | replace "[OPERATORS]" $list | replace `exempt-subjects: "[]"` (print "exempt-subjects: " $exempt) }}
+{{ .Files.Get "files/guard.yaml" | include "fencedlock.expand" | replace "[OPERATORS]" $list | replace `exempt-subjects: "[]"` (print "exempt-subjects: " $exempt) }}
 {{- if .Values.guard.named }}
 ---
-{{ .Files.Get "files/named.yaml" | replace "[OPERATORS]" $list }}
+{{ .Files.Get "files/named.yaml" | include "fencedlock.expand" | replace "[OPERATORS]" $list }}
 {{- end }}
 {{- /* By the version: `helm template` knows no cluster, and so no kinds. */}}
 {{- if include "fencedlock.isEnabled" (list .Values.guard.carry (semverCompare ">=1.36.0-0" .Capabilities.KubeVersion.Version)) }}

@@ -115,6 +115,9 @@ rules:
   resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
   resourceNames: [fencedlock-writers-enforce.{{ $namespace }}, fencedlock-writers-observe.{{ $namespace }}]
   verbs: [get]
+# The requests that an API server is executing. A new leader waits for those of its predecessor.
+- nonResourceURLs: [/debug/api_priority_and_fairness/dump_requests]
+  verbs: [get]
 {{- range list "Role" "ClusterRole" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -139,6 +142,7 @@ subjects:
 {{- $enforces := eq $mode "Enforce" }}
 ---
 {{ $.Files.Get "files/writers.yaml"
+  | include "fencedlock.expand"
   | replace "@NAME@" (printf "fencedlock-writers-%s.%s" (lower $mode) $namespace)
   | replace "@MODE@" $mode
   | replace "@FAILURE_POLICY@" (ternary "Fail" "Ignore" $enforces)

@@ -6,7 +6,7 @@
 use super::{stamp::ExemptUsers, targets::ResolvedTarget};
 
 /// The kubelets' group, which is the only group among the exemptions (charts/fencedlock/files/guard.yaml,
-/// `exempt`).
+/// `writesStatus`).
 pub(super) const NODES: &str = "system:nodes";
 
 /// The components that write one kind. Names without a colon are controllers, which act as the controller

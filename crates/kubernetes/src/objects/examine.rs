@@ -744,8 +744,8 @@ impl Kubernetes {
         if !policies.earlier.is_empty() {
             let names = policies.earlier.join(" and ");
             notes.push(format!(
-                "{names}: installed by an earlier version of the chart, which refuses some valid requests, \
-                 such as restores: upgrade the chart"
+                "{names}: installed by an earlier version of the chart, which can crash some API servers \
+                 or refuse valid requests: upgrade the chart"
             ));
         }
 

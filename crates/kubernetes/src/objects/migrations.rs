@@ -2,6 +2,7 @@
 
 use fencedlock_store::StoreError;
 use kube::Client;
+use serde_json::Value;
 
 use super::{
     activate::stamp_object,
@@ -12,7 +13,16 @@ use super::{
 
 /// Accepted policies of earlier versions, by name and spec hash. Separately installed policies may be
 /// upgraded later than the operators.
-pub(super) const RELEASED_SPEC_HASHES: [(&str, &str); 5] = [
+pub(super) const RELEASED_SPEC_HASHES: [(&str, &str); 7] = [
+    // The last policies with variables, up to 0.1.2
+    (
+        "fencedlock-guard",
+        "753f970bdc202e8f5335ce10104663c87cfac49a15605de5910004cd6ba18296",
+    ),
+    (
+        "fencedlock-named",
+        "ccf7a0101f1b3a194744d7500bd807e3f23066f8bc08a64d1b1180e60c7947a3",
+    ),
     // Stored format 2
     (
         "fencedlock-guard",
@@ -36,6 +46,14 @@ pub(super) const RELEASED_SPEC_HASHES: [(&str, &str); 5] = [
         "6b4bf075145e13fd0be2c72ab5a8d0b12b44580bc11189c868b687e0a4a8c8fe",
     ),
 ];
+
+/// The variable in which the guard policy of 0.1.2 and earlier lists the operators.
+pub(super) fn operator_variable(spec: &Value) -> Option<&Value> {
+    let variables = spec["variables"].as_array()?;
+    variables
+        .iter()
+        .find(|variable| variable["name"] == "operator")
+}
 
 /// Restamps, for the same owner, objects that an earlier version stamped without some default exemptions.
 /// `stamp_for` builds the boundary's stamp. Returns whether any object changed.

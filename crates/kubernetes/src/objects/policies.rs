@@ -13,7 +13,8 @@ use kube::{
 };
 use serde_json::Value;
 
-use super::migrations::RELEASED_SPEC_HASHES;
+use super::migrations::{RELEASED_SPEC_HASHES, operator_variable};
+use crate::definitions::expand;
 
 const GUARD: &str = include_str!("../../../../charts/fencedlock/files/guard.yaml");
 const NAMED: &str = include_str!("../../../../charts/fencedlock/files/named.yaml");
@@ -67,8 +68,8 @@ static EXPECTED: LazyLock<Vec<ExpectedPolicy>> = LazyLock::new(expected);
 
 fn expected() -> Vec<ExpectedPolicy> {
     [
-        parse_policies(GUARD, PolicyFeature::Guard),
-        parse_policies(NAMED, PolicyFeature::Named),
+        parse_policies(&expand(GUARD), PolicyFeature::Guard),
+        parse_policies(&expand(NAMED), PolicyFeature::Named),
         parse_policies(CARRY, PolicyFeature::Carry),
     ]
     .into_iter()
@@ -241,16 +242,18 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
     policies
 }
 
-/// The list of operators in a guard policy, as it is written.
+/// The list of operators in a guard policy, as it is written. Some validations begin with the test for it.
 fn operators(policy: &DynamicObject) -> Option<String> {
-    let variables = policy.data["spec"]["variables"].as_array()?;
-    let expression = variables
-        .iter()
-        .find(|variable| variable["name"] == "operator")?["expression"]
-        .as_str()?;
-    expression
-        .strip_prefix("request.userInfo.username in ")
-        .filter(|list| is_list(list))
+    let spec = &policy.data["spec"];
+    let validations = spec["validations"].as_array()?.iter();
+
+    validations
+        .chain(operator_variable(spec))
+        .find_map(|rule| {
+            let test = rule["expression"].as_str()?.trim_start_matches('(');
+            let rest = test.strip_prefix("request.userInfo.username in ")?;
+            rest.split(')').next().filter(|list| is_list(list))
+        })
         .map(str::to_owned)
 }
 
@@ -416,15 +419,23 @@ mod tests {
     #[test]
     fn earlier_policies_are_known() {
         let earlier = |version: &str, change: &str| {
-            let read = |file| {
-                std::fs::read_to_string(format!(
-                    "{}/tests/compat/{version}/chart/files/{file}.yaml",
-                    concat!(env!("CARGO_MANIFEST_DIR"), "/../..")
-                ))
+            let read = |file: &str| {
+                let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+                std::fs::read_to_string(format!("{root}/tests/compat/{version}/{file}.yaml"))
             };
-            let text = ["guard", "named", "carry"]
-                .map(|file| read(file).unwrap())
-                .join("---\n");
+            let files: Result<Vec<_>, _> = ["guard", "named", "carry"]
+                .iter()
+                .map(|file| read(&format!("chart/files/{file}")))
+                .collect();
+            // Later releases are stored only as Helm rendered them.
+            let text = files.map_or_else(
+                |_| {
+                    read("chart")
+                        .unwrap()
+                        .replace(&format!("['{USER}']"), OPERATORS)
+                },
+                |files| files.join("---\n"),
+            );
             let text = text.replace("request.userInfo.username in variables.oldA", change);
             let documents: Vec<Value> = text
                 .split("\n---\n")
@@ -447,7 +458,11 @@ mod tests {
             compare(&actual, USER)
         };
         let all = ["fencedlock-guard", "fencedlock-named", "fencedlock-carry"];
-        for (version, outdated) in [("3840fec", &all[..]), ("76ee653", &all[..2])] {
+        for (version, outdated) in [
+            ("3840fec", &all[..]),
+            ("76ee653", &all[..2]),
+            ("aee2f75", &all[..2]),
+        ] {
             let known = earlier(version, "request.userInfo.username in variables.oldA");
             assert_eq!(known.problem, None, "{version}");
             assert_eq!(known.earlier, outdated, "{version}");
@@ -488,11 +503,11 @@ mod tests {
             ),
             (
                 |_, spec| {
-                    if !spec["variables"].is_null() {
-                        spec["variables"][0]["expression"] = "{}".into();
+                    if !spec["validations"].is_null() {
+                        spec["variables"] = serde_json::json!([{"name": "x", "expression": "1"}]);
                     }
                 },
-                "variables.oldL.expression",
+                "(variables)",
             ),
             (
                 |_, spec| {

@@ -1,5 +1,7 @@
 //! Compares the installed admission policy and its binding with those that this version ships.
 
+use std::sync::LazyLock;
+
 use fencedlock_core::{
     api::GuardMode,
     util::digest::{hash, sha256},
@@ -15,9 +17,13 @@ use kube::{
 use serde_json::Value;
 
 use super::enrolment::Enrolment;
-use crate::objects::{api_servers::api_error, policies::first_difference};
+use crate::{
+    definitions::expand,
+    objects::{api_servers::api_error, policies::first_difference},
+};
 
 const TEMPLATE: &str = include_str!("../../../../charts/fencedlock/files/writers.yaml");
+static EXPANDED: LazyLock<String> = LazyLock::new(|| expand(TEMPLATE));
 const REMEDY: &str = "apply the chart again (helm upgrade)";
 
 /// An ID that changes when the policy or a binding is recreated, or a description of their defect.
@@ -123,7 +129,7 @@ fn render(enrolment: &Enrolment, mode: GuardMode, accounts: &[&str]) -> String {
         GuardMode::Observe => ("Ignore", "Warn, Audit"),
     };
 
-    TEMPLATE
+    EXPANDED
         .replace("@NAME@", &policy_name(enrolment, mode))
         .replace("@MODE@", &format!("{mode:?}"))
         .replace("@FAILURE_POLICY@", failure_policy)
