@@ -1,11 +1,12 @@
 //! Bypasses of the Kubernetes object guard: each is set up on a real API server and must be reported.
 
-use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use fencedlock_core::api::{BoundaryVerdict, GuardMode, conditions::boundary as on_boundary};
+use fencedlock_core::api::{
+    BoundaryVerdict, GuardMode, WriteBoundary, conditions::boundary as on_boundary,
+};
 use fencedlock_lab::{lease::acquired_at, plane::ControlPlane};
-use fencedlock_store::{Activation, Examination, ExamineRequest};
+use fencedlock_store::{Activation, Backend, DiagnosisRequest, Examination, ExamineRequest};
 use fencedlock_test_servers::{BackendExt, FindingsExt};
 use fencedlock_testkit::eventually;
 use kube::{Api, api::PostParams};
@@ -107,6 +108,23 @@ impl ObjectFixture {
             .await
             .unwrap()
     }
+
+    /// The bypasses that `audit --cluster` finds.
+    async fn audited(&self, spec: Value) -> Vec<String> {
+        let request = DiagnosisRequest {
+            operator: "system:serviceaccount:fencedlock:fencedlock",
+            pod_namespace: &self.lab.namespace,
+            has_new_crds: false,
+            includes_neighbours: true,
+        };
+        let backend = self.backend(spec, GuardMode::Enforce);
+        let diagnosis = backend.diagnose_cluster(request).unwrap().await;
+        let bypasses = diagnosis
+            .findings
+            .iter()
+            .filter(|finding| finding.is_bypass());
+        bypasses.map(|bypass| bypass.message.clone()).collect()
+    }
 }
 
 fn bypass_messages(examined: &Examination) -> Vec<&str> {
@@ -118,7 +136,8 @@ fn bypass_messages(examined: &Examination) -> Vec<&str> {
         .collect()
 }
 
-/// Sets up each bypass in docs/kubernetes.md separately. The API server must confirm the permission.
+/// Sets up each bypass in docs/kubernetes.md separately. The API server must confirm the permission. The audit reports each,
+/// and a proof only those that a late worker could use.
 #[tokio::test]
 async fn every_bypass_permission_is_reported() {
     let objects = ObjectFixture::on(&PLANE).await;
@@ -436,14 +455,26 @@ async fn every_bypass_permission_is_reported() {
         let granted =
             GrantedPermission::new(scope, &rule, &json!({"kind": "User", "name": former_owner}));
         objects.until_authorized(&former_owner, scope, &rule).await;
+        let is_deliberate = rule["apiGroups"][0] == "certificates.k8s.io"
+            || ["grant itself", "run pods", "run commands", "owners' pods"]
+                .iter()
+                .any(|part| expected.contains(part));
+
         let examination = objects.examined(spec.clone()).await;
-        let [text] = bypass_messages(&examination)[..] else {
-            panic!("{rule}: {:?}", bypass_messages(&examination))
-        };
-        assert!(
-            text.contains("/former may ") && text.contains(expected),
-            "{expected}: {text}"
+        let proof = bypass_messages(&examination);
+        assert_eq!(
+            proof.len(),
+            usize::from(!is_deliberate),
+            "{rule}: {proof:?}"
         );
+        let audit = objects.audited(spec.clone()).await;
+        assert_eq!(audit.len(), 1, "{rule}: {audit:?}");
+        for text in proof.into_iter().chain([audit[0].as_str()]) {
+            assert!(
+                text.contains("/former may ") && text.contains(expected),
+                "{expected}: {text}"
+            );
+        }
         granted.revoke();
     }
     assert_eq!(
@@ -454,13 +485,17 @@ async fn every_bypass_permission_is_reported() {
 
 /// The administrator's namespace is neither the targets' nor the operator's.
 #[tokio::test]
-async fn running_pods_as_an_administrator_is_a_bypass() {
+async fn impersonating_an_administrator_changes_the_verdict_and_running_pods_as_one_does_not() {
     let plane = start_guarded_plane("administrator").for_this_test();
     let objects = ObjectFixture::on(plane).await;
     let kubectl = |command: &str| plane.kubectl(&Vec::from_iter(command.split(' ')), "");
     let worker = format!("--serviceaccount={}:worker", objects.lab.namespace);
     kubectl("create namespace ci");
     kubectl("create role pods --verb=create --resource=pods -n ci");
+    kubectl(&format!(
+        "create rolebinding pods --role=pods {worker} -n ci"
+    ));
+    kubectl("create role act --verb=impersonate --resource=serviceaccounts -n ci");
     kubectl(
         "create clusterrolebinding deployer --clusterrole=cluster-admin --serviceaccount=ci:deployer",
     );
@@ -475,9 +510,15 @@ async fn running_pods_as_an_administrator_is_a_bypass() {
         .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
         .await;
 
-    kubectl(&format!(
-        "create rolebinding pods --role=pods {worker} -n ci"
-    ));
+    let report = objects
+        .lab
+        .fencedlock(&["audit", "--cluster", "--output=json"]);
+    assert!(
+        report.contains("run pods as a trusted account (pods in ci)"),
+        "{report}"
+    );
+
+    kubectl(&format!("create rolebinding act --role=act {worker} -n ci"));
     let status = objects
         .until_verdict(BoundaryVerdict::Violated, "BypassFound")
         .await;
@@ -486,14 +527,14 @@ async fn running_pods_as_an_administrator_is_a_bypass() {
         .iter()
         .find(|c| c.type_ == on_boundary::BYPASS_FREE)
         .unwrap();
-    let expected = "run pods as a trusted account (pods in ci)";
+    let expected = "act as an administrator";
     assert!(
         bypass_free.message.contains(expected),
         "{}",
         bypass_free.message
     );
 
-    kubectl("delete rolebinding pods -n ci");
+    kubectl("delete rolebinding act -n ci");
     objects
         .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
         .await;
@@ -533,13 +574,14 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
         ));
     }
     make_possible_owner(&objects.lab, "former");
+    kubectl("create role cleanup --verb=delete --resource=namespaces");
 
     for (name, verdict) in [
         ("worker", BoundaryVerdict::Violated),
         ("former", BoundaryVerdict::Unproven),
     ] {
         kubectl(&format!(
-            "create rolebinding exec --role=exec --serviceaccount={namespace}:{name}"
+            "create rolebinding cleanup --role=cleanup --serviceaccount={namespace}:{name}"
         ));
         let status = objects.until_verdict(verdict, "BypassFound").await;
         let bypass_free = status
@@ -549,11 +591,11 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
             .unwrap();
         let message = &bypass_free.message;
         assert!(
-            message.contains("run commands in owners' pods (pods/exec") && message.contains(name),
+            message.contains("delete the namespace") && message.contains(name),
             "{message}"
         );
 
-        kubectl("delete rolebinding exec");
+        kubectl("delete rolebinding cleanup");
         objects
             .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
             .await;
@@ -580,15 +622,52 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
                 .unwrap()
                 .to_owned()
         });
-        subjects.collect::<BTreeSet<_>>()
+        let mut subjects: Vec<_> = subjects.collect();
+        subjects.sort();
+        subjects
     };
     let (devs, escalator) = ("Group \"devs\"".to_owned(), "User \"escalator\"".to_owned());
-    assert_eq!(audited(), [devs, escalator.clone()].into());
+    assert_eq!(audited(), [devs.as_str(), &escalator]);
 
     let exemption =
         json!({"kubernetes": {"exemptSubjects": [{"group": "devs", "reason": "on call"}]}});
     objects.lab.patch_boundary("objects", exemption).await;
-    assert_eq!(audited(), [escalator].into());
+    assert_eq!(audited(), [escalator.as_str()]);
+
+    // A second boundary lacks that exemption, and shares the other subject, which is still reported once.
+    let mut second = objects.lab.boundaries().get("objects").await.unwrap();
+    second
+        .spec
+        .kubernetes
+        .as_mut()
+        .unwrap()
+        .exempt_subjects
+        .clear();
+    let second = WriteBoundary::new("second", second.spec);
+    objects
+        .lab
+        .boundaries()
+        .create(&PostParams::default(), &second)
+        .await
+        .unwrap();
+    assert_eq!(audited(), [devs.as_str(), &escalator]);
+
+    // The first boundary's suppression does not hide it from the second.
+    let suppression = "fencedlock.dev/suppress.permission-bypasses-guard=until 2999-01-01: known";
+    plane.kubectl(
+        &[
+            "annotate",
+            "writeboundary/objects",
+            "-n",
+            &namespace,
+            suppression,
+        ],
+        "",
+    );
+    let report = objects
+        .lab
+        .fencedlock(&["audit", "--cluster", "--output=json"]);
+    assert_eq!(report.matches("escalator\\\" may ").count(), 2, "{report}");
 }
 
 /// Each policy change is reported, as are writes made while the policies were not in force.

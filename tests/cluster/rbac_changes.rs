@@ -99,7 +99,7 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
     let neighbour = Fixture::on(objects.lab.plane).await;
     let _neighbours_operator = enforce(&neighbour).await;
 
-    grant(&objects.lab, "worker", "create", "pods/exec");
+    grant(&objects.lab, "worker", "delete", "namespaces");
     objects
         .until_verdict(BoundaryVerdict::Violated, "BypassFound")
         .await;
@@ -107,7 +107,6 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
     objects
         .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
         .await;
-    follow_bindable_role(&objects).await;
     grant(&objects.lab, "worker", "update", "services");
     let status = objects
         .until_verdict(BoundaryVerdict::Unproven, "LimitNotAccepted")
@@ -135,29 +134,6 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
     ];
     objects.lab.plane.kubectl(&annotate, "");
     until_reported(&objects.lab, "objects", "cluster-user (in the chart)").await;
-}
-
-/// No binding refers to a Role that the worker may bind, but its rules count.
-async fn follow_bindable_role(objects: &ObjectFixture) {
-    let lab = &objects.lab;
-    for command in [
-        "create role debug --verb=create --resource=pods/exec",
-        "create role binder --verb=bind --resource=roles --resource-name=debug",
-        "create rolebinding binder --role=binder --serviceaccount=NS:worker",
-    ] {
-        kubectl(lab, command);
-    }
-    objects
-        .until_verdict(BoundaryVerdict::Violated, "BypassFound")
-        .await;
-
-    kubectl(
-        lab,
-        r#"patch role debug --type=json -p [{"op":"replace","path":"/rules/0/resources/0","value":"events"}]"#,
-    );
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
 }
 
 async fn until_reported(lab: &Lab, boundary: &str, text: &str) {

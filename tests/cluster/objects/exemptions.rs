@@ -187,6 +187,19 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
     };
     for (claim, kind, name, expected) in cases {
         bind_cert_manager_role(kind, name);
+        // Its own rules change no verdict, because it would have to steal a token.
+        let rule = json!({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["delete"]});
+        let patch = json!([{"op": "add", "path": "/rules/-", "value": rule}]).to_string();
+        DEDICATED_PLANE.kubectl(
+            &[
+                "patch",
+                "clusterrole/cert-manager",
+                "--type=json",
+                "-p",
+                &patch,
+            ],
+            "",
+        );
         let examined = objects
             .backend(spec(claim), GuardMode::Enforce)
             .examine_now(&request)

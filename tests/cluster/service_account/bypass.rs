@@ -113,6 +113,34 @@ async fn a_second_binding_that_extends_the_fence_is_a_violation() {
 }
 
 #[tokio::test]
+async fn a_token_for_the_account_itself_is_refused_and_is_no_limit() {
+    let fixture = Fixture::new().await;
+    let (_, mut owner) = fixture.after_takeover(json!({})).await;
+    let rule = json!({"apiGroups": [""], "resources": ["serviceaccounts/token"], "verbs": ["create"], "resourceNames": [ACCOUNT]});
+    grant(&fixture, ACCOUNT, rule);
+    let (examination, is_proven) = examine(&fixture).await;
+    assert!(
+        is_proven && examination.limits().is_empty(),
+        "{examination:#?}"
+    );
+
+    let path = format!(
+        "/api/v1/namespaces/{}/serviceaccounts/{ACCOUNT}/token",
+        fixture.lab.namespace
+    );
+    let requester = owner.requester();
+    owner.token = eventually("a token", async || {
+        let reply = requester
+            .send("POST", &path, JSON, &json!({"spec": {}}))
+            .await;
+        reply.body["status"]["token"].as_str().map(str::to_owned)
+    })
+    .await;
+    let unbound = owner.at(fixture.lab.plane, fixture.lab.plane.port()).await;
+    assert!(!fixture.write(&unbound).await);
+}
+
+#[tokio::test]
 async fn a_token_for_another_account_outlives_the_grant_and_is_a_limit() {
     let fixture = Fixture::new().await;
     let (_, mut owner) = fixture.after_takeover(json!({})).await;

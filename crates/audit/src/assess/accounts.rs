@@ -121,7 +121,8 @@ impl<'a> AccountDeclaration<'a> {
         let lease = self.lock.lease.as_deref();
         let effects = external_effects(&usage.images, lease);
         let mut limits = service_account::limits(self.spec, &effects, has_external);
-        limits.extend(account_limits(&workers.rbac.write_rules(&self.account)));
+        let rules = workers.rbac.write_rules(&self.account);
+        limits.extend(account_limits((&self.account.0, &self.account.1), &rules));
 
         let controllers = catalog().controllers(&usage.images, lease);
         let account = qualified(&self.account);

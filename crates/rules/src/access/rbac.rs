@@ -65,6 +65,13 @@ impl<'a> RbacPermission<'a> {
             ..self
         }
     }
+
+    /// Whether this is a permission for classic or constrained impersonation.
+    pub fn is_impersonation(&self) -> bool {
+        self.verbs
+            .iter()
+            .all(|verb| verb.starts_with("impersonate"))
+    }
 }
 
 /// Whether a rule grants a permission, following the API server's evaluation. Every constrained impersonation
@@ -106,7 +113,28 @@ pub fn allows(rule: &PolicyRule, access: &RbacPermission<'_>) -> bool {
 }
 
 /// The limits that follow from an account's rules, each given with the namespace of its binding.
-pub fn account_limits(rules: &[(Option<&str>, &PolicyRule)]) -> Vec<(LimitName, String)> {
+pub fn account_limits(
+    (home, account): (&str, &str),
+    rules: &[(Option<&str>, &PolicyRule)],
+) -> Vec<(LimitName, String)> {
+    // A token of the account itself is no other identity: the guard refuses it unless it is bound to an admitted pod.
+    let is_own_token = |namespace: Option<&str>, rule: &PolicyRule| {
+        namespace == Some(home)
+            && rule
+                .resources
+                .as_ref()
+                .is_some_and(|resources| *resources == [REQUEST_TOKEN.resource])
+            && rule
+                .resource_names
+                .as_ref()
+                .is_some_and(|names| *names == [account])
+    };
+    let rules: Vec<_> = rules
+        .iter()
+        .copied()
+        .filter(|(namespace, rule)| !is_own_token(*namespace, rule))
+        .collect();
+
     // Groups and extras can be impersonated only together with one of these.
     let impersonate = |group| {
         ["users", "serviceaccounts", "nodes"]
@@ -116,7 +144,7 @@ pub fn account_limits(rules: &[(Option<&str>, &PolicyRule)]) -> Vec<(LimitName, 
         .into_iter()
         .flat_map(impersonate)
         .chain([REQUEST_TOKEN]);
-    let identities = describe_held(rules, identities).map(|held| {
+    let identities = describe_held(&rules, identities).map(|held| {
         (
             LimitName::OtherIdentitiesNotFenced,
             format!(
@@ -130,7 +158,7 @@ pub fn account_limits(rules: &[(Option<&str>, &PolicyRule)]) -> Vec<(LimitName, 
         .into_iter()
         .chain(MUTATING_POLICIES)
         .map(|resource| RbacPermission::new(ANY_WRITE, ADMISSION_GROUP, resource));
-    let policies = describe_held(rules, policies).map(|held| (LimitName::WritesNotCovered, format!(
+    let policies = describe_held(&rules, policies).map(|held| (LimitName::WritesNotCovered, format!(
             "the ServiceAccount may {held}, which admission never sees: accept the limit, or use an account \
              without that permission"
         )));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{
-    api::{ClaimKind, Fix, LimitName, REASON_TO_WRITE, SubjectExemption, subject::Subject},
+    api::{ClaimKind, Fix, REASON_TO_WRITE, SubjectExemption, subject::Subject},
     util::text::examples,
 };
 use fencedlock_rules::{
@@ -13,7 +13,7 @@ use fencedlock_rules::{
 use serde_json::json;
 
 use super::{
-    permissions::{BIND, BypassPermissions, GuardContext},
+    permissions::{BIND, BypassPermissions, GuardContext, Intent},
     platform,
     rbac::{Grant, Rbac},
 };
@@ -56,10 +56,12 @@ pub(crate) struct BypassAudit<'a> {
 struct SubjectBypasses {
     /// The descriptions of the bypasses to report.
     descriptions: Vec<String>,
-    /// Whether a former owner can use one of them.
+    /// Whether one of them is [ordinary](Intent::Ordinary).
+    is_ordinary: bool,
+    /// Whether a former owner can use an ordinary one.
     by_writer: bool,
-    /// Whether it has an expected bypass, so that acting as it is a bypass too.
-    is_privileged: bool,
+    /// Set if it has an expected bypass, so that acting as it is a bypass too, with this intent.
+    privilege: Option<Intent>,
     /// Whether it is no worker, and has a bypass that only the audit reports. A worker must not be able to act as it.
     is_neighbour: bool,
     /// Whether its expected bypasses go unreported, because nothing suggests that a worker runs as it.
@@ -77,7 +79,7 @@ impl SubjectBypasses {
 type Holders<'a> = BTreeMap<&'a Subject, SubjectBypasses>;
 
 impl<'a> BypassAudit<'a> {
-    /// Returns the bypasses, followed by at most one limit, and informational notes. `applies_to_owner` selects
+    /// Returns the bypasses, and informational notes. `applies_to_owner` selects
     /// the permissions that are also a bypass for the owners' own account.
     pub(crate) fn evaluate(
         &self,
@@ -93,15 +95,10 @@ impl<'a> BypassAudit<'a> {
         } = *self;
 
         let mut holders = self.holders(permissions, applies_to_owner);
-        let mut unfenced = SubjectBypasses::default();
-        for (worker, description) in self.access_of_workers(&holders) {
-            // Only a ServiceAccount boundary has a limit for the other identities of its workers.
-            let target = if context.has_one_account {
-                &mut unfenced
-            } else {
-                holders.entry(worker).or_default()
-            };
-            target.add(description);
+        if !context.only_workers {
+            for (worker, description) in self.access_of_workers(&holders) {
+                holders.entry(worker).or_default().add(description);
+            }
         }
 
         let mut bypasses = Vec::new();
@@ -113,7 +110,10 @@ impl<'a> BypassAudit<'a> {
             if descriptions.is_empty() && !found.is_trusted {
                 continue;
             }
-            if context.only_workers && !descriptions.is_empty() && !self.is_worker(subject) {
+            if context.only_workers
+                && !descriptions.is_empty()
+                && !self.decides_verdict(subject, &found)
+            {
                 continue;
             }
 
@@ -133,7 +133,8 @@ impl<'a> BypassAudit<'a> {
                 .iter()
                 .any(|exemption| is_named(exemption, subject));
 
-            let may_be_worker = may_be_worker(rbac, context, claim, subject);
+            // The chart may exempt a worker too, as long as that cannot change a verdict.
+            let may_be_worker = found.is_ordinary && may_be_worker(rbac, context, claim, subject);
             let chart_hint = match (may_be_worker, is_listed) {
                 (false, true) => {
                     cluster_wide.push(subject.to_string());
@@ -150,8 +151,12 @@ impl<'a> BypassAudit<'a> {
 
         // List the bypasses available to owners first.
         bypasses.sort_by_key(|bypass| !bypass.is_writer_bypass());
-        bypasses.extend(other_identities(&unfenced.descriptions));
         (bypasses, notes(rbac, &components, &exempted, &cluster_wide))
+    }
+
+    /// Whether a late worker can use a subject's ordinary bypasses. The other members of a fenced account's groups are no workers.
+    fn decides_verdict(&self, subject: &Subject, found: &SubjectBypasses) -> bool {
+        found.by_writer || (!self.context.has_one_account && self.is_worker(subject))
     }
 
     /// Reports the bypasses of one subject. `chart_hint` ends the message.
@@ -175,6 +180,7 @@ impl<'a> BypassAudit<'a> {
             by_writer,
         ) {
             (true, true) => "give the owners another account, or",
+            (true, false) if self.includes_owner(subject) => "if you trust it,",
             (true, false) => "if no worker runs as it,",
             (false, _) => "revoke that if no system needs it, or",
         };
@@ -209,16 +215,26 @@ impl<'a> BypassAudit<'a> {
         let mut checked_namespaces: BTreeSet<&str> = context.account_namespaces().collect();
 
         while !pending.0.is_empty() {
-            for (description, permission) in std::mem::take(&mut pending.0) {
+            for (description, permission, intent) in std::mem::take(&mut pending.0) {
                 for grant in rbac.obtainable_grants_of(permission) {
+                    let (first_used, intent) = if grant.needs_binding {
+                        (&BIND, Intent::Deliberate)
+                    } else {
+                        (&permission, intent)
+                    };
+                    let is_ordinary = intent == Intent::Ordinary;
+                    if context.only_workers && !is_ordinary {
+                        continue;
+                    }
+
                     let Grant {
                         subject, source, ..
                     } = grant;
                     let holder = holders.entry(subject).or_default();
                     let is_expected = self.is_expected(grant);
 
-                    if let Some(actor) = self.mark_actor(subject, holder, is_expected) {
-                        pending.add_trusted(subject, actor);
+                    if let Some(actor) = self.mark_actor(subject, holder, is_expected, intent) {
+                        pending.add_trusted(subject, actor, intent);
                         if let Some((Some(namespace), _)) = subject.accounts()
                             && checked_namespaces.insert(namespace)
                         {
@@ -227,17 +243,13 @@ impl<'a> BypassAudit<'a> {
                     }
 
                     // Even a trusted subject is a bypass if an owner can run as it.
-                    let first_used = if grant.needs_binding {
-                        &BIND
-                    } else {
-                        &permission
-                    };
-                    let by_writer = self.includes_owner(subject) && applies_to_owner(first_used);
+                    let by_owner = self.includes_owner(subject) && applies_to_owner(first_used);
                     // A group that includes the owners' account has other members, so it always counts.
                     let is_harmless =
                         (is_expected && holder.is_trusted) || self.is_owners_account(subject);
-                    if by_writer || !is_harmless {
-                        holder.by_writer |= by_writer;
+                    if by_owner || !is_harmless {
+                        holder.is_ordinary |= is_ordinary;
+                        holder.by_writer |= by_owner && is_ordinary;
                         holder.add(format!("{description} ({source})"));
                     }
                 }
@@ -253,9 +265,10 @@ impl<'a> BypassAudit<'a> {
         subject: &Subject,
         holder: &mut SubjectBypasses,
         is_expected: bool,
+        intent: Intent,
     ) -> Option<&'static str> {
-        if is_expected && !holder.is_privileged {
-            holder.is_privileged = true;
+        if is_expected && holder.privilege < Some(intent) {
+            holder.privilege = Some(intent);
             holder.is_trusted = !self.is_suspected(subject);
             let is_admin = self.rbac.admins.contains(subject);
             Some(if is_admin {
@@ -264,7 +277,7 @@ impl<'a> BypassAudit<'a> {
                 "a privileged component"
             })
         } else if self.context.only_workers
-            && !(holder.is_privileged || holder.is_neighbour || self.is_worker(subject))
+            && !(holder.privilege.is_some() || holder.is_neighbour || self.is_worker(subject))
         {
             holder.is_neighbour = true;
             Some("an account that can bypass the guard")
@@ -273,7 +286,7 @@ impl<'a> BypassAudit<'a> {
         }
     }
 
-    /// Lists the permissions with which a worker might get a trusted account's token: reading Secrets, which may not
+    /// Lists the permissions with which a worker might steal a trusted account's token: reading Secrets, which may not
     /// store one, and starting a pod, which a fenced account can do only while it owns the lock.
     ///
     /// Most controllers have such permissions, so the trusted accounts of a new cluster are left out. Exempting an
@@ -299,7 +312,7 @@ impl<'a> BypassAudit<'a> {
             }
         }
 
-        let mut permissions = BypassPermissions(Vec::new());
+        let mut permissions = BypassPermissions::default();
         for (namespace, may_store_token) in may_store_token {
             permissions.add_trusted_namespace(namespace);
             if may_store_token {
@@ -315,7 +328,7 @@ impl<'a> BypassAudit<'a> {
         };
 
         let mut access = Vec::new();
-        for (description, permission) in permissions.0 {
+        for (description, permission, _) in permissions.0 {
             let grants = rbac
                 .obtainable_grants_of(permission)
                 .filter(|grant| is_worker(grant.subject));
@@ -406,16 +419,6 @@ impl<'a> BypassAudit<'a> {
     fn is_owners_account(&self, subject: &Subject) -> bool {
         matches!(subject, Subject::User(_)) && self.includes_owner(subject)
     }
-}
-
-/// The limit of a fenced ServiceAccount that has these ways to a trusted account's token, if it has any.
-fn other_identities(descriptions: &[String]) -> Option<Finding> {
-    let message = format!(
-        "the ServiceAccount may {}, and writes under another identity are not fenced: accept the limit, or use \
-         an account without that permission",
-        examples(descriptions, descriptions.len(), MAX_LISTED)
-    );
-    (!descriptions.is_empty()).then(|| Finding::limit(LimitName::OtherIdentitiesNotFenced, message))
 }
 
 /// Exempts a subject in a field of the boundary's spec, or else in the chart, which applies to every lock.
@@ -895,6 +898,83 @@ mod tests {
         }
     }
 
+    /// A worker's bypass decides the verdict if the permission's usual use is enough. The audit reports the others.
+    #[test]
+    fn only_an_ordinary_bypass_decides_the_verdict() {
+        let worker = json!({"kind": "ServiceAccount", "namespace": "shop", "name": "worker"});
+        let verdict = GuardContext {
+            only_workers: true,
+            ..context()
+        };
+        let everywhere = cluster_bypasses()
+            .into_iter()
+            .map(|(rule, text)| (None, rule, text));
+        let local = namespaced_bypasses()
+            .into_iter()
+            .map(|(namespace, rule, text)| (Some(namespace), rule, text));
+
+        for (namespace, rule, text) in everywhere.chain(local) {
+            let is_deliberate = rule["apiGroups"][0] == "certificates.k8s.io"
+                || [
+                    "grant itself",
+                    "kubelet",
+                    "run pods",
+                    "run commands",
+                    "token Secret",
+                    "owners' pods",
+                ]
+                .iter()
+                .any(|part| text.contains(part));
+            let rbac = rbac_with(namespace, &rule, &worker);
+            let by_writer = |context| -> Vec<_> {
+                let (findings, _) = find(&rbac, context, ClaimKind::PodIdentity, &[]);
+                findings.iter().map(Finding::is_writer_bypass).collect()
+            };
+
+            assert_eq!(
+                by_writer(&verdict),
+                (!is_deliberate).then_some(true).as_slice(),
+                "{rule}"
+            );
+            assert_eq!(by_writer(&context()), [!is_deliberate], "{rule}");
+        }
+    }
+
+    #[test]
+    fn a_worker_must_not_start_pods_as_an_exempt_account_of_its_own_namespace() {
+        let worker = json!({"kind": "ServiceAccount", "namespace": "shop", "name": "worker"});
+        for (home, group, resource, expected) in [
+            ("shop", "batch", "jobs", 1),
+            ("shop", "", "secrets", 0),
+            ("ci", "batch", "jobs", 0),
+        ] {
+            let context = GuardContext {
+                only_workers: true,
+                exempt: vec![format!("system:serviceaccount:{home}:migration")],
+                ..context()
+            };
+            let rbac = rbac_with(None, &policy_rule("create", group, resource, None), &worker);
+
+            let (findings, _) = find(&rbac, &context, ClaimKind::PodIdentity, &[]);
+            assert_eq!(findings.len(), expected, "{home} {resource}: {findings:?}");
+        }
+    }
+
+    #[test]
+    fn the_chart_exempts_a_worker_only_from_deliberate_bypasses() {
+        let worker = json!({"kind": "ServiceAccount", "namespace": "shop", "name": "worker"});
+        let exemption = json!([{"user": "system:serviceaccount:shop:worker", "reason": "r"}]);
+        let context = GuardContext {
+            cluster_exemptions: serde_json::from_value(exemption).unwrap(),
+            ..context()
+        };
+        for (verb, resource, expected) in [("get", "nodes/proxy", 0), ("delete", "namespaces", 1)] {
+            let rbac = rbac_with(None, &policy_rule(verb, "", resource, None), &worker);
+            let (findings, _) = find(&rbac, &context, ClaimKind::PodIdentity, &[]);
+            assert_eq!(findings.len(), expected, "{resource}");
+        }
+    }
+
     /// A bypass available to an owner is a violation. The cluster's components and exempt subjects are
     /// informational.
     #[test]
@@ -1002,7 +1082,7 @@ mod tests {
             ),
         ] {
             let work = json!({"verbs": ["update"], "apiGroups": ["", "coordination.k8s.io"], "resources": ["configmaps", "leases"]});
-            let bypass = policy_rule("create", "apps", "statefulsets", None);
+            let bypass = policy_rule("delete", "", "namespaces", None);
             let rbac = rbac_of(
                 &subject,
                 &[("work", works_in, work), ("bypass", everywhere, bypass)],

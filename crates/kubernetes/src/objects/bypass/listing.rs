@@ -1,7 +1,7 @@
 //! Lists a cluster's RBAC, and keeps the part that a boundary has asked for. Start with [`RbacCache::read`].
 //!
 //! ClusterRoles and their bindings are all kept, because they show who is an administrator. RoleBindings are kept if a
-//! [scope](RbacScope) selects them, and Roles if one of those refers to them, or a kept role allows to bind them.
+//! [scope](RbacScope) selects them, and Roles if one of those refers to them.
 
 use std::{
     collections::HashSet,
@@ -20,10 +20,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
-use super::{
-    rbac::{Rbac, bindable_role_names},
-    scope::RbacScope,
-};
+use super::{rbac::Rbac, scope::RbacScope};
 use crate::objects::api_servers::api_error;
 
 /// The lifetime of a listing, which consecutive proofs share.
@@ -56,8 +53,6 @@ struct Interest {
     scope: RbacScope,
     bindings: HashSet<Key>,
     roles: HashSet<Key>,
-    /// The names of the Roles, in any namespace, that a rule allows to bind.
-    bindable_roles: HashSet<String>,
 }
 
 impl RbacCache {
@@ -113,40 +108,21 @@ impl RbacCache {
     /// Whether a change of this Role can change the listing.
     pub(crate) fn depends_on_role(&self, role: &impl ResourceExt) -> bool {
         let interest = self.interest.lock();
-        interest.scope.is_everything()
-            || interest.roles.contains(&key(role))
-            || interest.bindable_roles.contains(&role.name_any())
+        interest.scope.is_everything() || interest.roles.contains(&key(role))
     }
 
     fn begin_listing(&self) -> RbacScope {
         let mut interest = self.interest.lock();
         interest.bindings.clear();
         interest.roles.clear();
-        interest.bindable_roles.clear();
         interest.scope.clone()
     }
 
     async fn list(&self, client: &Client, scope: &RbacScope) -> Result<Rbac, StoreError> {
         let cluster_roles: Vec<ClusterRole> = list(client, |_| true).await?;
-        self.add_bindable(
-            cluster_roles
-                .iter()
-                .flat_map(|role| bindable_role_names(role.rules.as_ref())),
-        );
-
         let cluster_bindings = list(client, |_| true).await?;
         let bindings = list(client, |binding| self.select(scope, binding)).await?;
-
-        // A kept Role may allow to bind further Roles, so list again until no new name appears.
-        let roles = loop {
-            let roles = list(client, |role: &Role| self.depends_on_role(role)).await?;
-            let names = roles
-                .iter()
-                .flat_map(|role| bindable_role_names(role.rules.as_ref()));
-            if !self.add_bindable(names) {
-                break roles;
-            }
-        };
+        let roles = list(client, |role: &Role| self.depends_on_role(role)).await?;
 
         Ok(Rbac::from_objects(
             cluster_roles,
@@ -154,14 +130,6 @@ impl RbacCache {
             roles,
             bindings,
         ))
-    }
-
-    /// Records that the listing depends on the Roles of these names. Returns whether any of the names is new.
-    fn add_bindable<'a>(&self, names: impl Iterator<Item = &'a String>) -> bool {
-        let known = &mut self.interest.lock().bindable_roles;
-        let before = known.len();
-        known.extend(names.cloned());
-        known.len() > before
     }
 
     /// Returns whether the scope selects a binding. If so, records that the listing depends on it and on its Role.

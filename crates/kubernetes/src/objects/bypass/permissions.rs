@@ -1,5 +1,5 @@
 //! Lists the permissions that bypass a guard: changing the policies, acting as the operator or an owner, or
-//! deleting objects indirectly. No I/O.
+//! deleting objects indirectly. Each has an [`Intent`], which decides whether it can change a verdict. No I/O.
 
 use fencedlock_core::api::{
     ClaimKind, SubjectExemption,
@@ -34,7 +34,8 @@ pub(crate) struct GuardContext {
     pub(crate) owner: Option<String>,
     /// Whether every worker runs as `owner`. Otherwise a former or future owner may have another account.
     pub(crate) has_one_account: bool,
-    /// Whether subjects that no worker runs as are left out. They decide no verdict, and only `audit --cluster` reports them.
+    /// Whether only what a late worker may do counts. Other subjects and [deliberate](Intent::Deliberate) bypasses decide no
+    /// verdict, and only `audit --cluster` reports them.
     pub(crate) only_workers: bool,
     /// The CRDs of guarded custom resources.
     pub(crate) crd_names: Vec<String>,
@@ -101,7 +102,7 @@ pub(super) const BIND: RbacPermission<'_> =
 pub(crate) const CHANGE: &[&str] = &["update", "patch", "delete"];
 const WRITE: &[&str] = &["create", "update", "patch"];
 /// Kinds whose objects run pods with a ServiceAccount of their namespace.
-const WORKLOADS: [(&str, &str); 9] = [
+const WORKLOADS: [(&str, &str); 8] = [
     ("", "pods"),
     ("", "replicationcontrollers"),
     ("apps", "deployments"),
@@ -110,7 +111,6 @@ const WORKLOADS: [(&str, &str); 9] = [
     ("apps", "daemonsets"),
     ("batch", "jobs"),
     ("batch", "cronjobs"),
-    ("", "secrets"),
 ];
 /// The subresources and verbs that run commands in an existing pod.
 const POD_ACCESS: [(&str, &[&str]); 3] = [
@@ -165,15 +165,25 @@ const NODE_IMPERSONATION: [(&[&str], &str, &str, Option<&str>); 5] = [
     ),
 ];
 
+/// What it takes to bypass a guard with a permission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Intent {
+    /// The subject must steal a credential or raise its own permissions, which a late worker does not do.
+    Deliberate,
+    /// The permission's usual use can be enough, so an honest worker may do it after it has lost the lock.
+    Ordinary,
+}
+
 /// The permissions that allow a bypass, each with a description that follows "may".
-pub(crate) struct BypassPermissions<'a>(pub(super) Vec<(String, RbacPermission<'a>)>);
+#[derive(Default)]
+pub(crate) struct BypassPermissions<'a>(pub(super) Vec<(String, RbacPermission<'a>, Intent)>);
 
 impl<'a> BypassPermissions<'a> {
     /// The permissions that bypass any guard that consists of admission policies.
     pub(crate) fn for_policies(context: &'a GuardContext, claim: ClaimKind) -> Self {
         let pod_namespace =
             (claim == ClaimKind::PodIdentity).then_some(context.pod_namespace.as_str());
-        let mut all = Self(Vec::new());
+        let mut all = Self::default();
 
         for (plural, name) in &context.policies {
             let change = RbacPermission::new(CHANGE, ADMISSION_GROUP, plural).named(name);
@@ -195,19 +205,11 @@ impl<'a> BypassPermissions<'a> {
             .accounts()
             .filter(|user| *user != default_exemptions::NODES)
         {
-            let is_operator = context.operators.iter().any(|operator| operator == user);
-            all.add_identity(
-                user,
-                if is_operator {
-                    "the operator"
-                } else {
-                    "an exempt user"
-                },
-            );
+            all.add_identity(user, context);
         }
 
         let proxy = RbacPermission::new(&["create", "get"], "", "nodes/proxy");
-        all.add(
+        all.add_deliberate(
             "run commands in any pod through its kubelet (nodes/proxy)",
             proxy,
         );
@@ -218,8 +220,15 @@ impl<'a> BypassPermissions<'a> {
         all
     }
 
+    /// Adds a permission whose [ordinary](Intent::Ordinary) use can bypass the guard.
     pub(crate) fn add(&mut self, description: impl Into<String>, permission: RbacPermission<'a>) {
-        self.0.push((description.into(), permission));
+        self.0
+            .push((description.into(), permission, Intent::Ordinary));
+    }
+
+    fn add_deliberate(&mut self, description: impl Into<String>, permission: RbacPermission<'a>) {
+        self.0
+            .push((description.into(), permission, Intent::Deliberate));
     }
 
     /// Adds a permission that deletes one object, and `deletecollection`, which needs no name.
@@ -246,7 +255,7 @@ impl<'a> BypassPermissions<'a> {
     fn add_cluster_identities(&mut self) {
         for signer in SIGNERS {
             let approve = RbacPermission::new(&["approve"], "certificates.k8s.io", "signers");
-            self.add(
+            self.add_deliberate(
                 "sign certificates for any user (approve)",
                 approve.named(signer),
             );
@@ -257,16 +266,15 @@ impl<'a> BypassPermissions<'a> {
                 "act as a node, which can request tokens for its pods ({} {resource})",
                 verbs.join(", ")
             );
-            self.add(
-                description,
-                RbacPermission {
-                    verbs,
-                    group,
-                    resource,
-                    namespace: None,
-                    name,
-                },
-            );
+            let permission = RbacPermission {
+                name,
+                ..RbacPermission::new(verbs, group, resource)
+            };
+            if permission.is_impersonation() {
+                self.add(description, permission);
+            } else {
+                self.add_deliberate(description, permission);
+            }
         }
 
         for group in IMPERSONATION {
@@ -284,7 +292,7 @@ impl<'a> BypassPermissions<'a> {
             let escalate = RbacPermission::new(&["escalate"], RBAC_GROUP, resource);
             let bind_any = RbacPermission { resource, ..BIND }.named("");
             for permission in [escalate, bind_any] {
-                self.add(
+                self.add_deliberate(
                     "grant itself any permission (escalate, bind)",
                     RbacPermission {
                         namespace,
@@ -295,8 +303,9 @@ impl<'a> BypassPermissions<'a> {
         }
     }
 
-    /// Adds the permissions to impersonate a trusted subject, or to request its tokens. Messages call it `actor`.
-    pub(super) fn add_trusted(&mut self, subject: &'a Subject, actor: &str) {
+    /// Adds the permissions to impersonate a trusted subject, or to request its tokens. Messages call it `actor`, and
+    /// `intent` is that of its own bypass.
+    pub(super) fn add_trusted(&mut self, subject: &'a Subject, actor: &str, intent: Intent) {
         let (resource, name) = match subject {
             Subject::User(name) => ("users", name.as_str()),
             Subject::Group(name) => ("groups", name.as_str()),
@@ -316,20 +325,20 @@ impl<'a> BypassPermissions<'a> {
         }
 
         for permission in permissions {
-            self.add(format!("act as {actor}"), permission);
+            self.0.push((format!("act as {actor}"), permission, intent));
         }
     }
 
     /// Adds the permissions in a namespace that lead to the token of any ServiceAccount there.
     pub(super) fn add_trusted_namespace(&mut self, namespace: &'a str) {
-        self.add_workloads("a trusted account", namespace);
+        self.add_workloads("a trusted account", namespace, Intent::Deliberate);
         self.add_escalation(Some(namespace));
     }
 
     /// Adds the permission that leads to a ServiceAccount's token only if a Secret stores one.
     pub(super) fn add_token_secrets(&mut self, namespace: &'a str) {
         let read = RbacPermission::new(&["get", "list", "watch"], "", "secrets").within(namespace);
-        self.add(
+        self.add_deliberate(
             format!(
                 "read a trusted account's token, if it is in a Secret (secrets in {namespace})"
             ),
@@ -337,8 +346,15 @@ impl<'a> BypassPermissions<'a> {
         );
     }
 
-    /// Adds the permissions to act as `user`, which messages call `actor`.
-    fn add_identity(&mut self, user: &'a str, actor: &str) {
+    /// Adds the permissions to act as a user that the guard admits.
+    fn add_identity(&mut self, user: &'a str, context: &GuardContext) {
+        let is_operator = context.operators.iter().any(|operator| operator == user);
+        let actor = if is_operator {
+            "the operator"
+        } else {
+            "an exempt user"
+        };
+
         for group in IMPERSONATION {
             let impersonate = RbacPermission::new(&["impersonate"], group, "users");
             self.add(format!("impersonate {actor}"), impersonate.named(user));
@@ -360,21 +376,35 @@ impl<'a> BypassPermissions<'a> {
             format!("request tokens for {actor}"),
             REQUEST_TOKEN.within(namespace).named(name),
         );
-        self.add_workloads(actor, namespace);
+
+        // A worker may hand its work to a Job, and the guard admits that Job if it runs as an exempt account.
+        let is_beside_workers =
+            namespace == context.namespace || namespace == context.pod_namespace;
+        let intent = if is_beside_workers && !is_operator {
+            Intent::Ordinary
+        } else {
+            Intent::Deliberate
+        };
+        self.add_workloads(actor, namespace, intent);
     }
 
-    /// Adds the permissions to start or enter a pod of `actor`, or to have its token put into a Secret.
-    fn add_workloads(&mut self, actor: &str, namespace: &'a str) {
+    /// Adds the permissions to start or enter a pod of `actor`, or to have its token put into a Secret. `intent` is that of
+    /// starting a pod.
+    fn add_workloads(&mut self, actor: &str, namespace: &'a str, intent: Intent) {
         self.add_pod_access(&format!("the pods of {actor}"), namespace);
         for (group, plural) in WORKLOADS {
-            let action = if plural == "secrets" {
-                "create a token Secret for"
-            } else {
-                "run pods as"
-            };
             let write = RbacPermission::new(WRITE, group, plural).within(namespace);
-            self.add(format!("{action} {actor} ({plural} in {namespace})"), write);
+            self.0.push((
+                format!("run pods as {actor} ({plural} in {namespace})"),
+                write,
+                intent,
+            ));
         }
+
+        self.add_deliberate(
+            format!("create a token Secret for {actor} (secrets in {namespace})"),
+            RbacPermission::new(WRITE, "", "secrets").within(namespace),
+        );
     }
 
     /// Adds the permissions to act as an owner's pod.
@@ -386,14 +416,15 @@ impl<'a> BypassPermissions<'a> {
 
         let description =
             format!("request tokens for owners' pods (serviceaccounts/token in {namespace})");
-        self.add(description, REQUEST_TOKEN.within(namespace));
+        // The guard admits such a token only if the request names the owner's pod.
+        self.add_deliberate(description, REQUEST_TOKEN.within(namespace));
         self.add_pod_access("owners' pods", namespace);
     }
 
     fn add_pod_access(&mut self, pods: &str, namespace: &'a str) {
         for (resource, verbs) in POD_ACCESS {
             let access = RbacPermission::new(verbs, "", resource).within(namespace);
-            self.add(
+            self.add_deliberate(
                 format!("run commands in {pods} ({resource} in {namespace})"),
                 access,
             );

@@ -307,18 +307,6 @@ fn derived_binding(
     }
 }
 
-/// The names of the Roles that these rules allow to bind.
-pub(super) fn bindable_role_names(
-    rules: Option<&Vec<PolicyRule>>,
-) -> impl Iterator<Item = &String> {
-    let bind = RbacPermission::new(&["bind"], RBAC_GROUP, "roles");
-    let allowing = rules
-        .into_iter()
-        .flatten()
-        .filter(move |rule| allows(rule, &bind));
-    allowing.flat_map(|rule| rule.resource_names.iter().flatten())
-}
-
 /// The display name of a binding.
 pub(crate) fn source(kind: &str, namespace: Option<&str>, name: &str) -> String {
     namespace.map_or_else(

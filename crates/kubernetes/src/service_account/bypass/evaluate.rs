@@ -4,7 +4,7 @@ use fencedlock_core::api::{
     ClaimKind, GROUP, GuardMode, ServiceAccountBoundary, SubjectExemption, WriteException,
 };
 use fencedlock_rules::{
-    access::rbac::{ADMISSION_GROUP, RbacPermission, VALIDATING_POLICIES, account_limits},
+    access::rbac::{RbacPermission, VALIDATING_POLICIES, account_limits},
     findings::finding::Finding,
 };
 
@@ -37,7 +37,7 @@ pub(super) fn guard_context(
     }
 }
 
-/// Returns the guard's bypasses, the limit of an account that can act as a trusted one, and informational notes.
+/// Returns the guard's bypasses, and informational notes.
 pub(super) fn bypasses(
     rbac: &Rbac,
     context: &GuardContext,
@@ -82,19 +82,14 @@ pub(super) fn bypasses(
     )
 }
 
-/// Whether a former owner can still use one of the account's permissions. Impersonation does not count here,
-/// because [`limits`] reports it.
+/// Whether a former owner can still use one of the account's permissions. Impersonation and writes to admission policies
+/// do not count here, because [`limits`] reports them.
 fn is_unfenced(permission: &RbacPermission<'_>, spec: &ServiceAccountBoundary) -> bool {
-    if permission
-        .verbs
-        .iter()
-        .all(|verb| verb.starts_with("impersonate"))
-    {
+    if permission.is_impersonation() {
         return false;
     }
     // A kubelet accepts direct connections, which do not pass admission.
-    permission.group == ADMISSION_GROUP
-        || permission.resource == "nodes/proxy"
+    permission.resource == "nodes/proxy"
         || spec
             .exceptions
             .iter()
@@ -145,7 +140,7 @@ fn foreign_bindings(rbac: &Rbac, account: &Enrolment) -> Vec<Finding> {
 pub(super) fn limits(rbac: &Rbac, account: &Enrolment) -> Vec<Finding> {
     let accounts = [(account.namespace.as_str(), account.name.as_str())];
     let rules: Vec<_> = rbac.rules_of(&accounts).collect();
-    account_limits(&rules)
+    account_limits(accounts[0], &rules)
         .into_iter()
         .map(|(name, detail)| Finding::limit(name, detail))
         .collect()

@@ -9,7 +9,7 @@ use crate::{
     service_account::{context::AccountGuard, enrolment::Enrolment},
 };
 
-/// Adds the guard's bypasses and the account's limits to `findings`. With `only_workers`, other subjects are left out.
+/// Adds the guard's bypasses and the account's limits to `findings`. With `only_workers`, only what a late worker may do counts.
 pub(in crate::service_account) async fn audit(
     guard: &AccountGuard,
     account: &Enrolment,
@@ -35,15 +35,9 @@ pub(in crate::service_account) async fn audit(
     let listed = kubernetes.rbac.read(client, &scope).await?;
 
     let (bypasses, notes) = evaluate::bypasses(&listed, &context, account, spec);
-    let limits = evaluate::limits(&listed, account);
-    // Both can contain `OtherIdentitiesNotFenced`, which a status lists once.
-    findings.extend(
-        bypasses
-            .into_iter()
-            .filter(|found| limits.iter().all(|limit| limit.reason != found.reason)),
-    );
+    findings.extend(bypasses);
     findings.add_notes(notes);
-    findings.extend(limits);
+    findings.extend(evaluate::limits(&listed, account));
 
     let boundary = (
         guard.boundary.namespace.as_str(),

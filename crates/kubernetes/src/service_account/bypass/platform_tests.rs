@@ -5,7 +5,7 @@ use fencedlock_rules::findings::finding::Finding;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::evaluate::{bypasses, guard_context};
+use super::evaluate::{bypasses, guard_context, limits};
 use crate::{
     objects::bypass::{
         evaluate::find,
@@ -186,6 +186,46 @@ fn audits(rbac: &Rbac, worker: &str) -> [Audit; 3] {
     ]
 }
 
+/// What the verdicts of those boundaries count: the limits and bypasses of the first, and the bypasses of the others.
+fn verdicts(rbac: &Rbac, worker: &str) -> [Vec<Finding>; 3] {
+    let account = enrolment(worker);
+    let spec = serde_json::from_value(json!({"name": account.name})).unwrap();
+    let of_workers = |context| GuardContext {
+        only_workers: true,
+        ..context
+    };
+    let (own, _) = bypasses(
+        rbac,
+        &of_workers(guard_context(&account, Vec::new())),
+        &account,
+        &spec,
+    );
+    let objects = |claim| find(rbac, &of_workers(objects_context(worker, true)), claim, &[]).0;
+    [
+        [limits(rbac, &account), own].concat(),
+        objects(ClaimKind::PodIdentity),
+        objects(ClaimKind::Annotation),
+    ]
+}
+
+/// Asserts that a worker which may change the guard has limits if its account is fenced, and else violates the boundary.
+fn assert_never_enforced(rbac: &Rbac, worker: &str) {
+    let [account, objects @ ..] = verdicts(rbac, worker);
+    let mut limits = account.iter().filter_map(Finding::limit_name);
+    assert!(
+        limits.any(|limit| limit == LimitName::WritesNotCovered),
+        "{worker}: {account:?}"
+    );
+    assert_eq!(about(&account, worker), None);
+
+    for findings in objects {
+        assert!(
+            findings.first().is_some_and(Finding::is_writer_bypass),
+            "{worker}: {findings:?}"
+        );
+    }
+}
+
 fn about<'a>(findings: &'a [Finding], subject: &str) -> Option<&'a Finding> {
     findings.iter().find(|finding| {
         finding
@@ -276,12 +316,7 @@ fn the_workers_account_among_the_administrators_is_a_bypass() {
             "group:system:authenticated",
         ] {
             let rbac = cluster(platform, Some(Binding::admin(subject)));
-            for (findings, _) in audits(&rbac, "shop/worker") {
-                assert!(
-                    findings.first().is_some_and(Finding::is_writer_bypass),
-                    "{platform}: {subject}"
-                );
-            }
+            assert_never_enforced(&rbac, "shop/worker");
             // Between two owners, and for a former owner under another account.
             for (worker, is_owner_known) in [("shop/worker", false), ("shop/successor", true)] {
                 let (findings, _) =
@@ -304,11 +339,10 @@ fn a_platforms_own_account_is_a_bypass_if_it_is_the_worker_and_is_never_to_be_re
             "openshift-kube-apiserver-operator/kube-apiserver-operator",
         ),
     ] {
-        for (findings, _) in audits(&cluster(platform, None), worker) {
-            assert!(
-                about(&findings, worker).is_some_and(Finding::is_writer_bypass),
-                "{worker}"
-            );
+        let rbac = cluster(platform, None);
+        assert_never_enforced(&rbac, worker);
+        for (findings, _) in audits(&rbac, worker) {
+            assert!(about(&findings, worker).is_some(), "{worker}");
             assert!(
                 findings
                     .iter()
@@ -370,21 +404,44 @@ fn other_subjects_remain_bypasses_on_every_platform() {
 
 #[test]
 fn acting_as_an_administrator_or_a_privileged_component_is_a_bypass() {
-    for (platform, rule, name) in [
-        ("kubeadm", "impersonate groups", "kubeadm:cluster-admins"),
-        ("aks", "impersonate users", "clusterAdmin"),
-        ("flux", "impersonate serviceaccounts", "helm-controller"),
-        ("flux", "create serviceaccounts/token", "helm-controller"),
+    // The last column says whether the subject's own bypass is an ordinary one.
+    for (platform, rule, name, is_ordinary) in [
+        (
+            "kubeadm",
+            "impersonate groups",
+            "kubeadm:cluster-admins",
+            true,
+        ),
+        ("aks", "impersonate users", "clusterAdmin", true),
+        (
+            "flux",
+            "impersonate serviceaccounts",
+            "helm-controller",
+            true,
+        ),
+        (
+            "flux",
+            "create serviceaccounts/token",
+            "helm-controller",
+            true,
+        ),
         (
             "gke",
             "impersonate users",
             "system:cloud-controller-manager",
+            true,
         ),
-        ("openshift", "impersonate groups", "system:node-admins"),
+        (
+            "openshift",
+            "impersonate groups",
+            "system:node-admins",
+            false,
+        ),
         (
             "k3s",
             "create serviceaccounts/token",
             "local-path-provisioner-service-account",
+            false,
         ),
     ] {
         for (name, is_bypass) in [(name, true), ("another", false)] {
@@ -395,15 +452,17 @@ fn acting_as_an_administrator_or_a_privileged_component_is_a_bypass() {
                 .flat_map(Binding::manifests)
                 .chain(extra)
                 .collect();
-            let (findings, _) = audit_objects(
-                &from_manifests(&manifests),
-                "shop/worker",
-                ClaimKind::Annotation,
-                true,
-            );
+            let rbac = from_manifests(&manifests);
+            let (findings, _) = audit_objects(&rbac, "shop/worker", ClaimKind::Annotation, true);
             assert_eq!(
-                findings.iter().any(Finding::is_writer_bypass),
-                is_bypass,
+                about(&findings, "shop/worker").map(Finding::is_writer_bypass),
+                is_bypass.then_some(is_ordinary),
+                "{rule} {name}"
+            );
+            let [_, _, verdict] = verdicts(&rbac, "shop/worker");
+            assert_eq!(
+                !verdict.is_empty(),
+                is_bypass && is_ordinary,
                 "{rule} {name}"
             );
         }
@@ -422,7 +481,7 @@ const TRUSTED_NAMESPACES: [(&str, &str); 6] = [
 ];
 
 #[test]
-fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
+fn a_token_that_a_worker_could_steal_is_reported_and_changes_no_verdict() {
     for (platform, namespace) in TRUSTED_NAMESPACES {
         // For their preinstalled accounts, only a way that is sure to work counts.
         let counts_all = !matches!(platform, "k3s" | "kubeadm");
@@ -436,31 +495,31 @@ fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
             ("get secrets", false),
             ("watch secrets", false),
         ] {
-            let audit = |namespace: &str| {
+            let granted_in = |namespace: &str| {
                 let extra = [
                     Binding::admin("ci/deployer"),
                     Binding::local(namespace, "shop/worker", rule),
                 ];
-                audits(&cluster(platform, extra), "shop/worker")
+                cluster(platform, extra)
             };
-            let [(account, _), objects @ ..] = audit(namespace);
-            let limits: Vec<_> = account.iter().map(Finding::limit_name).collect();
-            let expected = counts_all.then_some(Some(LimitName::OtherIdentitiesNotFenced));
-            assert_eq!(limits, expected.as_slice(), "{namespace}: {rule}");
-            for (findings, _) in objects {
-                let finding = about(&findings, "shop/worker");
-                assert!(
-                    finding.is_none_or(|found| found.is_bypass() && found.fix.is_none()),
-                    "{finding:?}"
-                );
-                let expected = (is_certain || counts_all).then_some(is_certain);
-                assert_eq!(
-                    finding.map(Finding::is_writer_bypass),
-                    expected,
-                    "{namespace}: {rule}"
-                );
-            }
-            for (findings, _) in audit("elsewhere") {
+            let rbac = granted_in(namespace);
+            assert_eq!(
+                verdicts(&rbac, "shop/worker").concat(),
+                [],
+                "{namespace}: {rule}"
+            );
+
+            let reported = audits(&rbac, "shop/worker").map(|(findings, _)| {
+                about(&findings, "shop/worker").map(Finding::is_writer_bypass)
+            });
+            let for_objects = (is_certain || counts_all).then_some(false);
+            assert_eq!(
+                reported,
+                [counts_all.then_some(false), for_objects, for_objects],
+                "{namespace}: {rule}"
+            );
+
+            for (findings, _) in audits(&granted_in("elsewhere"), "shop/worker") {
                 assert!(
                     findings
                         .iter()
@@ -468,6 +527,36 @@ fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
                     "{findings:?}"
                 );
             }
+        }
+    }
+}
+
+/// KEDA may read everything, which includes `nodes/proxy`.
+#[test]
+fn reading_everything_changes_no_verdict_but_impersonation_does() {
+    for platform in PLATFORMS {
+        let reader = cluster(
+            platform,
+            [Binding::extra("shop/worker", "get,list,watch * *")],
+        );
+        assert_eq!(verdicts(&reader, "shop/worker").concat(), [], "{platform}");
+        for (findings, _) in audits(&reader, "shop/worker") {
+            assert!(about(&findings, "shop/worker").is_some(), "{platform}");
+        }
+
+        let impersonator = cluster(
+            platform,
+            [Binding::extra("shop/worker", "impersonate serviceaccounts")],
+        );
+        let [account, objects @ ..] = verdicts(&impersonator, "shop/worker");
+        let limits: Vec<_> = account.iter().map(Finding::limit_name).collect();
+        assert_eq!(
+            limits,
+            [Some(LimitName::OtherIdentitiesNotFenced)],
+            "{platform}"
+        );
+        for findings in objects {
+            assert!(findings[0].is_writer_bypass(), "{platform}");
         }
     }
 }
@@ -522,18 +611,10 @@ fn exempting_an_add_on_does_not_hide_that_the_worker_may_create_pods_beside_it()
         vec![exemption("kube-system/eks-vpc-resource-controller")],
     );
     let spec = serde_json::from_value(json!({"name": account.name})).unwrap();
-    let limit = Finding::limit(LimitName::OtherIdentitiesNotFenced, String::new()).reason;
-    for (rule, expected) in [("create pods", vec![limit]), ("get secrets", Vec::new())] {
+    for (rule, expected) in [("create pods", 1), ("get secrets", 0)] {
         let rbac = cluster("eks", [Binding::local("kube-system", "shop/worker", rule)]);
         let (findings, _) = bypasses(&rbac, &context, &account, &spec);
-        assert_eq!(
-            findings
-                .into_iter()
-                .map(|finding| finding.reason)
-                .collect::<Vec<_>>(),
-            expected,
-            "{rule}"
-        );
+        assert_eq!(findings.len(), expected, "{rule}");
     }
 }
 
@@ -572,10 +653,8 @@ fn a_chain_of_trusted_accounts_hides_no_worker() {
                 Binding::local(namespace, "shop/worker", "create pods"),
             ],
         );
-        audit_objects(&rbac, "shop/worker", ClaimKind::PodIdentity, true)
-            .0
-            .iter()
-            .any(Finding::is_writer_bypass)
+        let (findings, _) = audit_objects(&rbac, "shop/worker", ClaimKind::PodIdentity, true);
+        about(&findings, "shop/worker").is_some()
     };
     for (rule, expected) in [("create pods", true), ("get pods", false)] {
         let link = Binding::local("openshift-monitoring", "openshift-logging/collector", rule);

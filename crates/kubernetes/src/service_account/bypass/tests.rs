@@ -6,7 +6,10 @@ use serde_json::{Value, json};
 
 use super::evaluate::{bypasses, guard_context, limits};
 use crate::{
-    objects::bypass::rbac::{Rbac, from_manifests},
+    objects::bypass::{
+        permissions::GuardContext,
+        rbac::{Rbac, from_manifests},
+    },
     service_account::enrolment::Enrolment,
 };
 
@@ -45,21 +48,29 @@ fn binding(name: &str, subject: &str, permission: &str) -> Rbac {
     ])
 }
 
-/// Whether the first finding is available to a former owner. `None` without a finding.
+/// Whether the audit's first finding is available to a late worker. `None` without a finding.
 fn finding(rbac: &Rbac, mut spec: Value) -> Option<bool> {
     spec["name"] = "controller".into();
-    let context = guard_context(&account(), Vec::new());
-    let (bypasses, _) = bypasses(
-        rbac,
-        &context,
-        &account(),
-        &serde_json::from_value(spec).unwrap(),
+    let spec = serde_json::from_value(spec).unwrap();
+    let [audit, verdict] = [false, true].map(|only_workers| {
+        let context = GuardContext {
+            only_workers,
+            ..guard_context(&account(), Vec::new())
+        };
+        let (bypasses, _) = bypasses(rbac, &context, &account(), &spec);
+        bypasses.first().map(Finding::is_writer_bypass)
+    });
+
+    assert_eq!(
+        verdict,
+        audit.filter(|by_writer| *by_writer),
+        "the verdict counts only a former owner's bypass"
     );
-    bypasses.first().map(Finding::is_writer_bypass)
+    audit
 }
 
 #[test]
-fn the_accounts_own_permission_is_a_bypass_only_if_admission_does_not_see_it() {
+fn the_accounts_own_permission_is_reported_only_if_neither_admission_nor_a_limit_covers_it() {
     for (permission, is_unfenced) in [
         (
             "ops update roles.rbac.authorization.k8s.io fencedlock-writer.shop.controller",
@@ -80,7 +91,7 @@ fn the_accounts_own_permission_is_a_bypass_only_if_admission_does_not_see_it() {
         ("* get nodes/proxy", true),
         (
             "* patch *.admissionregistration.k8s.io fencedlock-writers-enforce.ops",
-            true,
+            false,
         ),
     ] {
         let subjects = [
@@ -93,12 +104,7 @@ fn the_accounts_own_permission_is_a_bypass_only_if_admission_does_not_see_it() {
             subjects.map(|subject| finding(&binding("b", subject, permission), json!({})));
         assert_eq!(
             findings,
-            [
-                Some(false),
-                Some(is_unfenced),
-                is_unfenced.then_some(true),
-                None
-            ],
+            [Some(false), Some(false), is_unfenced.then_some(false), None],
             "{permission}"
         );
         let exempt = json!({"exemptSubjects": [{"user": "alice", "reason": "r"}]});
@@ -133,7 +139,22 @@ fn an_exception_can_expose_the_accounts_own_permission() {
     for (permission, group, resource, namespace, name, expected) in [
         ("* create secrets", "", "secrets", "shop", "cert", None),
         ("* create secrets", "", "configmaps", "ops", "cert", None),
-        ("* create secrets", "", "secrets", "ops", "cert", Some(true)),
+        (
+            "* create secrets",
+            "",
+            "secrets",
+            "ops",
+            "cert",
+            Some(false),
+        ),
+        (
+            "* create rolebindings.*",
+            rbac,
+            "rolebindings",
+            "ops",
+            "other",
+            Some(true),
+        ),
         ("* update roles.*", rbac, "roles", "ops", "other", None),
         ("* update roles.*", rbac, "roles", "ops", ROLE, Some(true)),
         (
@@ -142,7 +163,7 @@ fn an_exception_can_expose_the_accounts_own_permission() {
             "rolebindings",
             "ops",
             "other",
-            Some(true),
+            Some(false),
         ),
     ] {
         let spec = json!({"exceptions": [
@@ -186,6 +207,25 @@ fn writes_that_the_guard_cannot_see_are_limits() {
             &[identities],
         ),
         ("tenant create serviceaccounts/token", &[identities]),
+        ("shop create serviceaccounts/token controller", &[]),
+        (
+            "shop create serviceaccounts/token controller deployer",
+            &[identities],
+        ),
+        ("shop create serviceaccounts/token", &[identities]),
+        (
+            "tenant create serviceaccounts/token controller",
+            &[identities],
+        ),
+        ("* create serviceaccounts/token controller", &[identities]),
+        (
+            "* patch validatingadmissionpolicies.* fencedlock-writers-enforce.ops",
+            &[LimitName::WritesNotCovered],
+        ),
+        (
+            "* deletecollection validatingadmissionpolicybindings.*",
+            &[LimitName::WritesNotCovered],
+        ),
         (
             "* create validatingadmissionpolicies.*",
             &[LimitName::WritesNotCovered],
