@@ -1,11 +1,13 @@
 //! Finds the subjects whose permissions let them bypass a guard in the API server on purpose. They do not affect
-//! a verdict, so no status lists them.
+//! a verdict, so no status lists them. Each subject is reported once.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use fencedlock_audit::assess::read::{AuditItem, BoundaryObject, Declared};
-use fencedlock_catalog::findings::catalogue::PERMISSION_BYPASSES_GUARD;
-use fencedlock_core::api::WriteBoundary;
+use fencedlock_catalog::findings::{
+    catalogue::PERMISSION_BYPASSES_GUARD, finding::AuditFinding, suppress,
+};
+use fencedlock_core::{api::WriteBoundary, util::text::examples};
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_rules::findings::finding::{Finding, FindingSubject};
 use fencedlock_store::{Backends, ClusterDiagnosis, DiagnosisRequest};
@@ -15,6 +17,8 @@ use crate::cli::check::{gather::operator_of, read_only};
 
 /// The operator's user in a default installation.
 const DEFAULT_OPERATOR: &str = "system:serviceaccount:fencedlock:fencedlock";
+/// The maximum length in bytes of a finding's list of other boundaries.
+const MAX_LISTED: usize = 120;
 
 /// Adds the findings to their boundaries. Returns notes about what could not be read.
 pub(super) async fn add_findings(client: &Client, items: &mut [AuditItem]) -> Vec<String> {
@@ -22,6 +26,7 @@ pub(super) async fn add_findings(client: &Client, items: &mut [AuditItem]) -> Ve
     let backends = BuiltInBackends::new(read_only::client(client));
     let mut operators = HashMap::new();
     let mut notes = BTreeSet::new();
+    let mut audited = Vec::new();
 
     for item in items {
         let AuditItem::Boundary(declared) = item else {
@@ -52,19 +57,48 @@ pub(super) async fn add_findings(client: &Client, items: &mut [AuditItem]) -> Ve
             findings, unknown, ..
         } = diagnosis.await;
 
-        // A bypass that is open to the lock's own workers is already part of the verdict.
-        let bypasses = findings
+        // A bypass that is open to a late worker is already part of the verdict.
+        let findings = findings
             .iter()
-            .filter(|finding| finding.is_bypass() && !finding.is_writer_bypass());
-        declared.findings.extend(
-            bypasses
-                .map(|bypass| PERMISSION_BYPASSES_GUARD.finds(subject(bypass), &bypass.message)),
-        );
+            .filter(|finding| finding.is_bypass() && !finding.is_writer_bypass())
+            .map(|bypass| PERMISSION_BYPASSES_GUARD.finds(subject(bypass), &bypass.message));
+        audited.push((declared.as_mut(), findings.collect()));
         notes.extend(unknown.first().map(|cause| {
             format!("the permissions that bypass a guard were not all checked: {cause}")
         }));
     }
+
+    add_once_per_subject(audited);
     notes.into_iter().collect()
+}
+
+/// Adds each subject's finding to its first boundary, and names the others there. A boundary that suppresses a finding
+/// keeps its own, so that one team's suppression hides nothing from another team.
+fn add_once_per_subject(mut audited: Vec<(&mut Declared<BoundaryObject>, Vec<AuditFinding>)>) {
+    let mut by_subject: BTreeMap<String, (usize, AuditFinding, Vec<String>)> = BTreeMap::new();
+    for (index, (declared, findings)) in audited.iter_mut().enumerate() {
+        for finding in findings.drain(..) {
+            let mut suppressions = declared.suppressions.iter();
+            if suppressions.any(|suppression| suppress::applies(suppression, &finding)) {
+                declared.findings.push(finding);
+            } else if let Some((_, _, others)) = by_subject.get_mut(&finding.about) {
+                others.push(format!("{}/{}", declared.id.namespace, declared.id.name));
+            } else {
+                by_subject.insert(finding.about.clone(), (index, finding, Vec::new()));
+            }
+        }
+    }
+
+    for (index, mut finding, others) in by_subject.into_values() {
+        if !others.is_empty() {
+            let others = examples(&others, others.len(), MAX_LISTED);
+            finding.message = format!(
+                "{}. It can also bypass the guard of {others}",
+                finding.message
+            );
+        }
+        audited[index].0.findings.push(finding);
+    }
 }
 
 /// The boundary, if it is valid and its guard is an admission policy.
