@@ -164,7 +164,7 @@ tests:
       exp_annotations:
         summary: A guard locks an application out
         description: >-
-          Lock books/import has a guard that refused writes without a claim in the last 10 minutes. A worker runs without the lock, or another application writes its tables. See which: fencedlock status import -n books
+          Lock books/import has a guard that refuses writes without a claim. A worker runs without the lock, a controller elects no leader, or another application writes its tables. See which: fencedlock status import -n books
   - alertname: FencedLockWritesWithoutClaim
     eval_time: 16m
     exp_alerts: []

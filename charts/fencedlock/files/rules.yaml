@@ -58,7 +58,7 @@ groups:
     annotations:
       summary: A guard locks an application out
       description: >-
-        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a guard that refused writes without a claim in the last 10 minutes. A worker runs without the lock, or another application writes its tables. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a guard that refuses writes without a claim. A worker runs without the lock, a controller elects no leader, or another application writes its tables. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockWritesRefused
     expr: sum by (type) (increase(fencedlock_rejected_writes_total[15m])) > 0
     labels:

@@ -287,6 +287,7 @@ impl Lab {
             refresh: Duration::from_secs(4),
             claims_poll: Duration::from_secs(5),
             outage_tolerance: Duration::from_secs(5),
+            ..Timers::default()
         })
         .await
     }

@@ -123,6 +123,8 @@ pub enum Change {
     Guard,
     /// A target has no fence.
     Unfenced,
+    /// Whether the guard locks a controller out. Until the first such report, the boundary's status stands.
+    LockedOut(bool),
 }
 
 /// Callback for changes that a backend detects.

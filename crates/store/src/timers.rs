@@ -20,6 +20,9 @@ pub struct Timers {
     /// How long a store may fail to answer before that is reported. It is longer than `sql_poll`, so
     /// that a single refused connection is not reported.
     pub outage_tolerance: Duration,
+    /// How long a controller's refused pods may run without an elected owner before that is reported.
+    /// A long Lease extends it.
+    pub lock_out: Duration,
 }
 
 impl Default for Timers {
@@ -29,6 +32,7 @@ impl Default for Timers {
             refresh: Duration::from_mins(1),
             claims_poll: Duration::from_mins(1),
             outage_tolerance: Duration::from_secs(15),
+            lock_out: Duration::from_secs(90),
         }
     }
 }

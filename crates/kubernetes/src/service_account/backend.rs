@@ -4,7 +4,10 @@ use fencedlock_store::{
     Backend, ChangeCallback, ClusterDiagnosis, DiagnosisRequest, ExamineError, ExamineRequest,
     Handover, Observation, Owner, PollCallback, QueuedExamination, StoreError, Urgency, unqueued,
 };
-use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use futures::{
+    FutureExt, TryFutureExt,
+    future::{BoxFuture, join},
+};
 
 use super::{
     context::AccountGuard,
@@ -59,6 +62,11 @@ impl Backend for AccountGuard {
     }
 
     fn follow(&self, on_change: ChangeCallback, _: PollCallback) -> Option<BoxFuture<'static, ()>> {
-        Some(self.clone().monitor(on_change).boxed())
+        let lock_out = self.clone().monitor_lock_out(on_change.clone());
+        Some(
+            join(self.clone().monitor(on_change), lock_out)
+                .map(drop)
+                .boxed(),
+        )
     }
 }

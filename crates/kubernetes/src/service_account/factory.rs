@@ -28,7 +28,7 @@ impl Store for AccountStore {
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(AccountGuard::new(
-            &context.client,
+            context,
             boundary,
             &self.objects.shared,
             &self.shared,

@@ -33,7 +33,7 @@ use super::{
     events::{self, EventDraft},
     failover, observing,
     problems::{self, ProblemFacts},
-    refusals::Refusals,
+    refusals::{Refusals, controller_lockout_event},
     rollback,
 };
 
@@ -87,8 +87,9 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>, problems: &ProblemFacts) -
 
     let fence = next_fence(observed);
     let mut refusals = Refusals::recorded(boundary);
-    let (newly_refused, lock_events) = refusals.count(observed, fence.as_ref());
+    let (newly_refused, mut lock_events) = refusals.count(observed, fence.as_ref());
     let status = next_status(observed, problems, &evaluation, fence, refusals);
+    lock_events.extend(controller_lockout_event(boundary, &status));
 
     let rolled_back = fence_rolled_back(boundary, lock_state, unreported.fence.as_ref());
 

@@ -25,6 +25,8 @@ use super::{
 pub(crate) struct ProblemFacts {
     /// Whether this process has finished an attempt at a proof.
     pub(crate) has_result: bool,
+    /// Whether the guard locks a controller out. `None` while this process cannot tell.
+    pub(crate) is_locked_out: Option<bool>,
     pub(crate) gaps: Option<Gaps>,
     /// The operator's user name, if a fix needs it.
     pub(crate) operator: Option<String>,
@@ -55,7 +57,9 @@ pub(crate) fn of_boundary(
         return recorded.problems.clone();
     }
 
-    let lockout = refusals::lockout(boundary, &status.refusals, observed.now);
+    let lockout = refusals::lockout(boundary, &status.refusals, observed.now)
+        .map(|(problem, _)| problem)
+        .or_else(|| controller_lockout(observed, facts));
     // Workers that own both locks are not refused, so two guards that enforce are reported only with a lock-out.
     let shared_writer = facts
         .shared_writer
@@ -64,7 +68,7 @@ pub(crate) fn of_boundary(
         .map(|shared| &shared.problem);
 
     let checks = Checks {
-        lockout: lockout.as_ref().map(|(problem, _)| problem),
+        lockout: lockout.as_ref(),
         shared_writer,
         field_errors: &observed.field_errors,
         gaps: facts.gaps.as_ref(),
@@ -90,6 +94,21 @@ pub(crate) fn of_boundary(
             .as_ref()
             .map_or(observed.now, |time| time.0),
     )
+}
+
+/// The problem of a controller that is locked out. A recorded one stands until this process can tell.
+fn controller_lockout(observed: &BoundarySnapshot<'_>, facts: &ProblemFacts) -> Option<Problem> {
+    let boundary = observed.boundary;
+    let is_recorded = || {
+        boundary
+            .status
+            .as_ref()
+            .and_then(refusals::recorded_lockout)
+            .is_some()
+    };
+
+    refusals::controller_lockout(boundary, observed.lock?)
+        .filter(|_| facts.is_locked_out.unwrap_or_else(is_recorded))
 }
 
 /// Whether `recorded` has problems that may also describe `next`. The standbys come from polls, and any finding about

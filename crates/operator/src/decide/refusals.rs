@@ -3,11 +3,14 @@
 //! Start with [`Refusals`].
 
 use fencedlock_core::{
-    api::{Fence, Reason, RefusalCause, RefusalGroup, RefusedWrites, WriteBoundary},
+    api::{
+        Fence, Reason, RefusalCause, RefusalGroup, RefusedWrites, WriteBoundary,
+        WriteBoundaryStatus,
+    },
     epoch::Epoch,
     util::text::{shorten, truncate_to_seconds},
 };
-use fencedlock_rules::findings::refusals::{describe, record};
+use fencedlock_rules::findings::refusals::{describe, record, recorded_lockout};
 use fencedlock_store::proof::examination::RefusalDetail;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -216,6 +219,23 @@ fn event(boundary: &str, group: &RefusalGroup) -> EventDraft {
         note: format!("write boundary {boundary:?} refused {}", describe(group)),
         began: None,
     }
+}
+
+/// The Event for a controller's lock-out, if it begins with the status `next`.
+pub(super) fn controller_lockout_event(
+    boundary: &WriteBoundary,
+    next: &WriteBoundaryStatus,
+) -> Option<EventDraft> {
+    boundary.spec.fenced_account()?;
+    let recorded = boundary.status.as_ref().and_then(recorded_lockout);
+    let problem = recorded_lockout(next).filter(|_| recorded.is_none())?;
+
+    Some(EventDraft {
+        reason: Reason::WritesWithoutClaim.as_str(),
+        warning: true,
+        note: problem.message.clone(),
+        began: None,
+    })
 }
 
 #[cfg(test)]

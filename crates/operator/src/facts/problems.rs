@@ -16,7 +16,7 @@ use crate::{
         BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary_snapshot::BoundarySnapshot,
         installation::note_hidden_problems, orphans, problems::ProblemFacts,
     },
-    objects::key::{ObjectKey, key_of},
+    objects::key::{ObjectKey, key_of, spec_version},
     shard::Shard,
 };
 
@@ -37,6 +37,10 @@ pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) 
         preview: preview(shard, observed.boundary).await,
         other_locks: other_locks(shard, observed),
         shared_writer: shared_writer(shard, observed.boundary),
+        is_locked_out: shard
+            .jobs
+            .boundary_watches
+            .is_locked_out(&key_of(observed.boundary), &spec_version(observed.boundary)),
         has_result: shard.jobs.proofs.has_result(observed.boundary),
         gaps: shard.jobs.coverage.gaps(observed.boundary),
         operator: if needs_name {

@@ -281,6 +281,8 @@ fn change_callback(shard: &Arc<Shard>, key: &ObjectKey) -> ChangeCallback {
                 shard.jobs.activations.forget(&key);
                 shard.jobs.proofs.fence_moved(&key, None);
             }
+            // The watch has recorded it, and it needs no proof.
+            Change::LockedOut(_) => {}
         }
         shard.boundary_queue.push(&key);
     })

@@ -1,5 +1,6 @@
 //! Receives change notifications from backends, in one task for each boundary's current generation. A
-//! notification only brings a proof attempt or activation forward. The same task shows whether the store answers.
+//! notification only brings a proof attempt or activation forward. The same task shows whether the store answers,
+//! and whether a controller is locked out.
 
 use std::{
     collections::HashMap,
@@ -18,6 +19,8 @@ use crate::objects::key::{ObjectKey, SpecVersion};
 struct Watch {
     version: SpecVersion,
     reachability: Arc<Mutex<Reachability>>,
+    /// The last [`Change::LockedOut`].
+    is_locked_out: Arc<Mutex<Option<bool>>>,
     /// Dropping it aborts the task.
     _task: JoinSet<()>,
 }
@@ -46,6 +49,8 @@ impl BoundaryWatches {
         }
 
         let (on_change, on_fence, wake) = callbacks();
+        let is_locked_out = Arc::default();
+        let on_change = recording_lock_outs(Arc::clone(&is_locked_out), on_change);
         let reachability = Arc::new(Mutex::new(Reachability::new(
             outage_tolerance,
             Instant::now(),
@@ -67,6 +72,7 @@ impl BoundaryWatches {
             Watch {
                 version,
                 reachability,
+                is_locked_out,
                 _task: task,
             },
         );
@@ -75,6 +81,13 @@ impl BoundaryWatches {
     /// Whether the boundary's store answers, or the error with which it stopped. `None` until that is known.
     pub(crate) fn answers(&self, key: &ObjectKey) -> Option<Result<(), String>> {
         self.0.lock().get(key)?.reachability.lock().state()
+    }
+
+    /// Whether the guard of this generation of the boundary locks a controller out. `None` until that is known.
+    pub(crate) fn is_locked_out(&self, key: &ObjectKey, version: &SpecVersion) -> Option<bool> {
+        let all = self.0.lock();
+        let watch = all.get(key).filter(|watch| watch.version == *version)?;
+        *watch.is_locked_out.lock()
     }
 
     /// Stops all watches. A restarted watch reports the full state again.
@@ -86,6 +99,19 @@ impl BoundaryWatches {
     pub(crate) fn forget(&self, key: &ObjectKey) {
         self.0.lock().remove(key);
     }
+}
+
+/// Returns a callback that records each report about a lock-out, and then passes the change on.
+fn recording_lock_outs(
+    is_locked_out: Arc<Mutex<Option<bool>>>,
+    on_change: ChangeCallback,
+) -> ChangeCallback {
+    Arc::new(move |change| {
+        if let Change::LockedOut(reported) = change {
+            *is_locked_out.lock() = Some(reported);
+        }
+        on_change(change);
+    })
 }
 
 /// Returns the callback that records each poll, and reports when the store stops or resumes answering.

@@ -6,7 +6,10 @@
 use std::cmp::Reverse;
 
 use fencedlock_core::{
-    api::{Fix, Problem, Reason, RefusalCause, RefusalGroup, SqlTables, WriteBoundary},
+    api::{
+        FencedLock, Fix, Problem, Reason, RefusalCause, RefusalGroup, SqlTables, WriteBoundary,
+        WriteBoundaryStatus,
+    },
     epoch::Epoch,
     util::text::plural,
 };
@@ -22,6 +25,9 @@ const MAX_LOGINS: usize = 4;
 /// worker's, whose lasting remedy is a change to its own deployment.
 const STOPS_ENFORCING: &str = "Mode Observe ends the outage and records who writes, but former owners can then write \
                                too. Switch back once every worker sends its claim.";
+/// The same for a controller.
+const STOPS_FENCING_PODS: &str = "Mode Observe ends the outage, but former leaders can then write too. Switch back \
+                                  once a pod holds the Lease.";
 
 /// A group of refusals at one of a lock's boundaries.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -163,6 +169,39 @@ pub fn lockout(
     ))
 }
 
+/// The problem to report if a ServiceAccount boundary refuses running pods while none is elected. `None` for a boundary
+/// that cannot.
+///
+/// The message names no pod, so that replacing one does not rewrite the lock's status.
+pub fn controller_lockout(boundary: &WriteBoundary, lock: &FencedLock) -> Option<Problem> {
+    let spec = &boundary.spec;
+    let account = spec.service_account.as_ref().filter(|_| !spec.observes())?;
+    let lease = lock.spec.coordinator.lease.as_ref()?;
+    let namespace = lock.metadata.namespace.as_deref()?;
+
+    let message = format!(
+        "the controller is locked out: no pod of ServiceAccount {}/{} holds Lease {namespace}/{}, so the guard \
+         refuses their writes. Switch on the controller's leader election, with that Lease. If it is on, read the \
+         pods' logs: a write that must precede the election needs an entry in spec.serviceAccount.exceptions. This \
+         clears when a pod is elected",
+        lease.pod_namespace.as_deref().unwrap_or(namespace),
+        account.name,
+        lease.name
+    );
+
+    let fix =
+        Fix::spec(&json!({"mode": "Observe"})).map(|fix| fix.with_caution(STOPS_FENCING_PODS));
+    Some(Problem::new(Reason::WritesWithoutClaim, message).with_fix(fix))
+}
+
+/// The lock-out that a status reports, if any.
+pub fn recorded_lockout(status: &WriteBoundaryStatus) -> Option<&Problem> {
+    status
+        .problems
+        .iter()
+        .find(|problem| problem.reason == Reason::WritesWithoutClaim)
+}
+
 /// The patch that shares the tables with the unlisted logins. It leaves out the writers, which would not be fenced.
 fn sharing(tables: SqlTables<'_>, logins: &[String]) -> Option<Fix> {
     let is_listed =
@@ -269,6 +308,31 @@ mod tests {
                 "{mode} {cause} {minute}"
             );
         }
+    }
+
+    #[test]
+    fn a_controllers_lockout_names_its_account_and_lease_and_needs_mode_enforce() {
+        let lease = json!({"name": "leader", "podNamespace": "pods"});
+        let spec = json!({"class": "CorrectnessCritical", "coordinator": {"lease": lease}});
+        let lock = json!({"metadata": {"namespace": "shop"}, "spec": spec});
+        let lock = serde_json::from_value(lock).unwrap();
+        let problem = |mode| {
+            let spec = json!({"lockRef": {"name": "a"}, "type": "ServiceAccount", "mode": mode,
+                "serviceAccount": {"name": "orders"}});
+            let boundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
+            controller_lockout(&boundary, &lock)
+        };
+
+        let message = problem("Enforce").unwrap().message;
+        assert!(
+            message.contains("ServiceAccount pods/orders holds Lease shop/leader"),
+            "{message}"
+        );
+        assert_eq!(problem("Observe"), None);
+        assert_eq!(
+            controller_lockout(&boundary("Enforce", "tables"), &lock),
+            None
+        );
     }
 
     #[test]
