@@ -10,7 +10,8 @@ detects snapshot-not-compared 'f:update-lost i:update-lost' --locks f,i --faults
 
 detects fence-not-writable d:still-admitted --locks d --faults foreign-holder --steps 1
 detects restart-not-reported d:kept-out --locks d --faults restart-unseen --steps 1
-detects exit-looks-orderly d:stale-write --locks d --faults lose-network,delete-cut-off --steps 2
+detects drain-skipped d:stale-write --locks d --faults lose-network,delete-cut-off --steps 2
+detects request-kept-too-long d:stale-write --locks d --faults keep-request --steps 1
 
 detects incarnation-not-compared 'a:stale-write e:stale-write g:stale-write' --locks a,e,g --faults promote-cascade-unseen --steps 1
 detects mysql-process-not-compared 'f:stale-write k:superseded' --locks f,k --faults snapshot-mysql-unseen --steps 1

@@ -42,7 +42,7 @@ PATIENCE = 60.0
 """For how many seconds after the last fault a rightful owner may be kept out."""
 
 CONTROLLER_PATIENCE = 80.0
-"""The same for a controller's leader. An operator may need 35 s to notice a dead connection, and only then starts the drain of 35 s."""
+"""The same for a controller's leader. An operator may need 35 s to notice a dead connection, and only then starts a drain of up to 35 s."""
 
 WRITE_DEADLINE = 34.0
 """For how many seconds the API server may still store a write that it has admitted."""
@@ -91,6 +91,11 @@ def check(events: list[Event]) -> list[Finding]:
     rules += (still_admitted, lost, lost_updates, old_snapshots, operations, keys, lost_takes, replicated_takes, rollbacks, shared_table, false_alarms, false_rollbacks, miscounted, restless, grown)
     rules += (checked_tables, checked_takes, checked_verdicts)
     return [finding for rule in rules for finding in rule(events)]
+
+
+def pod_of(identity: str) -> str:
+    """The pod that a controller's holder identity names."""
+    return identity.partition("_")[0]
 
 
 def _of(events: list[Event], what: str) -> list[Event]:
@@ -209,23 +214,21 @@ def order(events: list[Event]) -> list[Finding]:
 
 
 def undrained(events: list[Event]) -> list[Finding]:
-    """A grant became active while a request of a former owner's pod could still be in flight.
+    """A former owner's pod got an active grant while a request of its earlier term could still arrive. No list of running requests shows that one.
 
-    A write is admitted after it is sent, and a grant is active before it is observed, so the measured interval is never too short. Only a deleted pod whose connections were
-    closed is `terminated`. A crash, a restart within the pod and an exit without a network are not.
+    A write is admitted after it is sent, and a grant is active before it is observed, so the measured interval is never too short.
     """
     found = []
-    last_writes = {event["holder"]: event for event in _of(events, "acknowledged") if event["boundary"].startswith("account-")}
-    for event in events:
-        if event["what"] == "terminated":
-            last_writes.pop(event["holder"], None)
-        elif event["what"] == "status" and (grant := event.get("grant") or {}).get("state") == "Active":
-            for holder, write in list(last_writes.items()):
-                is_former = write["lock"] == event["lock"] and write["epoch"] < grant["epoch"]
-                if is_former and event["at"] - write["sent"] < WRITE_DEADLINE:
-                    says = f"epoch {grant['epoch']} was active within {WRITE_DEADLINE:.0f} s of a write by {holder!r}, whose pod had not shut down"
-                    found.append(Finding("undrained", event["lock"], says, [write, event]))
-                    del last_writes[holder]
+    last_writes = {(event["holder"], event["epoch"]): event for event in _of(events, "acknowledged") if event["boundary"].startswith("account-")}
+    for event in _of(events, "status"):
+        if (grant := event.get("grant") or {}).get("state") != "Active":
+            continue
+        for (holder, epoch), write in list(last_writes.items()):
+            has_returned = write["lock"] == event["lock"] and epoch < grant["epoch"] and pod_of(holder) == pod_of(grant["holder"])
+            if has_returned and event["at"] - write["sent"] < WRITE_DEADLINE:
+                says = f"epoch {grant['epoch']} was active within {WRITE_DEADLINE:.0f} s of a write by {holder!r}, in the same pod and under epoch {epoch}"
+                found.append(Finding("undrained", event["lock"], says, [write, event]))
+                del last_writes[holder, epoch]
     return found
 
 

@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from campaign.checker import pod_of
 from campaign.kube import NAMESPACE, Kube, Object, Refused, Unreachable, path_of
 from campaign.manifests import CONTROLLER_ACCOUNT
 from campaign.process import Process
@@ -25,10 +26,6 @@ GRACE_SECONDS = 86400
 
 def _now() -> str:
     return datetime.now(UTC).isoformat(timespec="seconds")
-
-
-def _pod_of(identity: str) -> str:
-    return identity.partition("_")[0]
 
 
 class Controller:
@@ -56,15 +53,13 @@ class Controller:
                 self.replicas.append(self._start())
 
     def lose_node(self) -> None:
-        """Leaves the leader writing without renewals or status reports, so its successor needs the full drain."""
+        """Leaves the leader writing without renewals or status reports."""
         holder = (self._world.observer.locks[CONTROLLER_LOCK]["grant"] or {}).get("holder")
         for leader in [replica for replica in self.replicas if replica.name == holder]:
             self._world.history.add("node-lost", lock=CONTROLLER_LOCK, holder=holder)
             leader.tell(signal.SIGHUP)
             self.replicas.remove(leader)
             self._lost.append(leader)
-            if self._world.defect == "termination-reported-early":
-                self._unreported.append(_pod_of(leader.name))
 
     def restart_container(self, replica: Process) -> None:
         """Replaces a replica's process within its pod, so the new one has the same identity and token."""
@@ -73,6 +68,18 @@ class Controller:
 
         is_reported = self._world.defect != "restart-not-reported"
         self.replicas[self.replicas.index(replica)] = self._run(self._world.kube, replica.name) if is_reported else self._spawn(replica.name)
+
+    def restart_with_new_identity(self, replica: Process) -> Process:
+        """Replaces a replica's process within its pod. The new one has the same token, and an identity that names it."""
+        replica.kill()
+        self._world.history.add("container-restarted", lock=CONTROLLER_LOCK, holder=replica.name)
+
+        identity = f"{pod_of(replica.name)}_{uuid.uuid4()}"
+        shared = Path(self._world.servers.kubeconfig)
+        shared.with_stem(identity).write_text(shared.with_stem(replica.name).read_text())
+        restarted = self._run(self._world.kube, identity)
+        self.replicas[self.replicas.index(replica)] = restarted
+        return restarted
 
     def start_with_own_network(self) -> Process:
         """Starts a replica whose way to the API server has its name. Its identity names its process, as client-go's does."""
@@ -89,9 +96,9 @@ class Controller:
         self.replicas.remove(replica)
         replica.kill()
         if is_deleted:
-            self._unreported.append(_pod_of(replica.name))
+            self._unreported.append(pod_of(replica.name))
         else:
-            self._report(self._world.kube, _pod_of(replica.name), "Running", self._exit(_pod_of(replica.name)))
+            self._report(self._world.kube, pod_of(replica.name), "Running", self._exit(pod_of(replica.name)))
 
     def stop_lost(self) -> None:
         """Stops the replicas on lost nodes."""
@@ -103,9 +110,6 @@ class Controller:
         self.stop_lost()
         while self.replicas:
             self._terminate(self.replicas.pop())
-        # A late report dates the exit long after the last write to the Lease, which costs a full drain.
-        with suppress(Unreachable, Refused):
-            self._report_terminations()
 
     def report_restored_pods(self) -> None:
         """Reports all pods as terminated again, because a restore of etcd brings back their earlier status."""
@@ -116,7 +120,7 @@ class Controller:
     def _terminate(self, replica: Process) -> None:
         replica.kill()
         self._world.history.add("terminated", lock=CONTROLLER_LOCK, holder=replica.name)
-        self._unreported.append(_pod_of(replica.name))
+        self._unreported.append(pod_of(replica.name))
 
     def _report_terminations(self) -> None:
         while self._unreported:
@@ -153,7 +157,7 @@ class Controller:
 
     def _run(self, kube: Kube, identity: str) -> Process:
         """Starts a pod's container, and reports it."""
-        now, pod = _now(), _pod_of(identity)
+        now, pod = _now(), pod_of(identity)
         status: Object = {"restartCount": 0, "state": {"running": {"startedAt": now}}}
         if former := self._containers.get(pod):
             ended = {"exitCode": 1, "containerID": former["containerID"], "finishedAt": now, **former["state"]["running"]}

@@ -13,9 +13,9 @@ from datetime import datetime, timedelta, timezone
 from functools import partial
 from typing import TYPE_CHECKING
 
-from campaign.checker import PATIENCE
+from campaign.checker import PATIENCE, pod_of
 from campaign.kube import Object, Refused, Unreachable, path_of
-from campaign.lost_network import lose_network
+from campaign.lost_network import keep_request, lose_network
 from campaign.migrations import change_schemas, migrate, swap_table
 from campaign.mysql import REBUILD, SWAP
 from campaign.process import Timeout, until
@@ -95,6 +95,9 @@ class Faults:
             case "lose-network" | "delete-cut-off":
                 if CONTROLLER_LOCK in world.boundaries:
                     lose_network(world, is_deleted=step.extra == "delete-cut-off")
+            case "keep-request":
+                if CONTROLLER_LOCK in world.boundaries:
+                    keep_request(world)
             case fault if fault in (*ROLLBACKS, *PATRONI_FAULTS):
                 roll_back(world, fault)
             case "lose-guards":
@@ -229,7 +232,7 @@ class Faults:
     def try_former_pods(self) -> None:
         """Writes with the tokens of the controller's former leaders. The guard admits the last owner's pod under any epoch."""
         owners = self._world.observer.granted[CONTROLLER_LOCK][-4:]
-        self.try_former(CONTROLLER_LOCK, [owner for owner in owners if owner[1] != owners[-1][1]])
+        self.try_former(CONTROLLER_LOCK, [owner for owner in owners if pod_of(owner[1]) != pod_of(owners[-1][1])])
 
     def _inject_below(self, step: Step) -> None:
         """Those of servers, disks and of what lies between."""

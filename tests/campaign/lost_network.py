@@ -1,4 +1,4 @@
-"""A leader that loses its network while the API server is still working on one of its requests."""
+"""Requests that outlive their leader: the API server is still working on one, or a proxy has not delivered it yet."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ import signal
 import ssl
 import threading
 import time
-from contextlib import closing, suppress
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, nullcontext, suppress
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import TYPE_CHECKING
@@ -18,13 +19,13 @@ from campaign.kube import NAMESPACE, path_of
 from campaign.manifests import SLOW_OBJECT
 from campaign.process import Process, Timeout, until
 from campaign.schedule import CONTROLLER_LOCK
-from campaign.takeovers import await_leader, grant_of, holder_of
+from campaign.takeovers import await_leader, grant_of, holder_of, lease_for
 
 if TYPE_CHECKING:
     from campaign.world import World
 
 HOLD_SECONDS = 25.0
-"""The longest time for which the request is held. The API server waits 30 s for a webhook."""
+"""The longest time for which a request is held. The API server waits 30 s for a webhook, and the full drain takes 35 s."""
 
 RENEW_DEADLINE_SECONDS = 6.0
 """How long a leader runs without a network before it exits."""
@@ -88,6 +89,11 @@ class SlowWebhook:
 
         until("the webhook to be called", is_active)
 
+    def hold_request_of(self, leader: Process) -> bool:
+        """Makes the leader send its slow request, and returns whether that has arrived."""
+        leader.tell(signal.SIGURG)
+        return self.holds.wait(10)
+
     def close(self) -> None:
         """Answers the held requests, and removes the webhook."""
         self.released.set()
@@ -96,8 +102,25 @@ class SlowWebhook:
         self._server.server_close()
 
 
-def _lead_with_held_request(world: World, webhook: SlowWebhook) -> Process:
-    """Makes a replica with a network of its own the leader, and returns it once the webhook holds its request."""
+def _await_enforcement(world: World) -> None:
+    """Ends all faults, and waits for the first proof. A lock that stays unproven is a finding at the end of the run."""
+    world.faults.end()
+    with suppress(Timeout):
+        until("the lock to be enforced", partial(world.is_enforced, [CONTROLLER_LOCK]), PATIENCE)
+
+
+def _epoch_of(world: World, leader: Process) -> int:
+    return next(epoch for epoch, holder in reversed(world.observer.granted[CONTROLLER_LOCK]) if holder == leader.name)
+
+
+def _has_successor(world: World, epoch: int) -> bool:
+    world.controller.reconcile()
+    grant = grant_of(world)
+    return grant.get("state") == "Active" and bool(grant["epoch"] > epoch)
+
+
+def _lead(world: World, is_ready: Callable[[Process], bool]) -> Process:
+    """Makes a replica with a network of its own the leader, and returns it if it `is_ready` then."""
 
     def holds_lease(replica: Process) -> bool:
         return holder_of(world) == replica.name
@@ -107,45 +130,72 @@ def _lead_with_held_request(world: World, webhook: SlowWebhook) -> Process:
         leader = world.controller.start_with_own_network()
         with suppress(Timeout):
             until("the replica to take the Lease", partial(holds_lease, leader), PATIENCE)
-        if await_leader(world) is leader:
-            leader.tell(signal.SIGURG)
-            if webhook.holds.wait(10):
-                return leader
-    raise Timeout("no leader has sent its slow request")
+        if await_leader(world) is leader and is_ready(leader):
+            return leader
+    raise Timeout("no leader has sent its request")
+
+
+@contextmanager
+def _without_drain(world: World) -> Iterator[None]:
+    boundary = path_of("writeboundaries", world.boundaries[CONTROLLER_LOCK][0])
+    world.kube.merge(boundary, {"spec": {"serviceAccount": {"inFlight": "Ignore"}}})
+    yield
+    world.kube.merge(boundary, {"spec": {"serviceAccount": {"inFlight": "Drain"}}})
 
 
 def lose_network(world: World, is_deleted: bool) -> None:
-    """The leader exits without a network, so the API server keeps its request. Its container crashes, or its pod is deleted."""
-    world.faults.end()
-    # The first proof takes a drain. A lock that stays unproven is a finding at the end of the run.
-    with suppress(Timeout):
-        until("the lock to be enforced", partial(world.is_enforced, [CONTROLLER_LOCK]), PATIENCE)
-    with closing(SlowWebhook(world)) as webhook:
-        leader = _lead_with_held_request(world, webhook)
+    """The leader exits without a network, so the API server keeps its request. Its container crashes later, or its pod is deleted and ends at once."""
+    _await_enforcement(world)
+    with closing(SlowWebhook(world)) as webhook, _without_drain(world) if world.defect == "drain-skipped" else nullcontext():
+        leader = _lead(world, webhook.hold_request_of)
         deadline = time.monotonic() + HOLD_SECONDS
-        epoch = next(epoch for epoch, holder in reversed(world.observer.granted[CONTROLLER_LOCK]) if holder == leader.name)
+        epoch = _epoch_of(world, leader)
         network = world.ways[leader.name]
         network.cut()
         world.history.add("network-lost", lock=CONTROLLER_LOCK, holder=leader.name)
-        if world.defect == "exit-looks-orderly":
-            world.controller.end_unnoticed(leader, is_deleted=True)
-        else:
+        if not is_deleted:
             time.sleep(RENEW_DEADLINE_SECONDS)
-            world.controller.end_unnoticed(leader, is_deleted)
-
-        def has_successor() -> bool:
-            world.controller.reconcile()
-            grant = grant_of(world)
-            return grant.get("state") == "Active" and bool(grant["epoch"] > epoch)
+        world.controller.end_unnoticed(leader, is_deleted)
 
         def is_stored() -> bool:
             return bool(world.kube.call("GET", path_of("configmaps", SLOW_OBJECT)).get("data", {}).get("writer") == leader.name)
 
         with suppress(Timeout):
-            until("the successor's grant", has_successor, deadline - time.monotonic())
+            until("the successor's grant", partial(_has_successor, world, epoch), deadline - time.monotonic())
         released = round(time.monotonic(), 3)
         webhook.released.set()
         with suppress(Timeout):
             until("the slow write to be stored", is_stored, 10)
         world.history.add("slow-write", lock=CONTROLLER_LOCK, epoch=epoch, holder=leader.name, released=released, is_stored=is_stored())
         network.join()
+
+
+def _deliver_after_restart(world: World, leader: Process, has_interim_leader: bool) -> Process:
+    """Restarts the leader's container, and gives it the Lease. The former process's request arrives once the new one has written, or after the hold time."""
+    epoch = _epoch_of(world, leader)
+    leader.send(signal.SIGSTOP)
+    world.history.add("request-kept", lock=CONTROLLER_LOCK, epoch=epoch, holder=leader.name)
+    if has_interim_leader:
+        until("the standby's grant", partial(_has_successor, world, epoch), PATIENCE)
+
+    deadline = time.monotonic() + (PATIENCE if world.defect == "request-kept-too-long" else HOLD_SECONDS)
+    restarted = world.controller.restart_with_new_identity(leader)
+
+    def has_written() -> bool:
+        if restarted.runs() and holder_of(world) != restarted.name:
+            lease_for(world, restarted.name)()
+        return world.last(world.boundaries[CONTROLLER_LOCK][0])[2] == restarted.name
+
+    with suppress(Timeout):
+        until("the new process to write", has_written, deadline - time.monotonic())
+    world.faults.try_former(CONTROLLER_LOCK, [(epoch, leader.name)])
+    return restarted
+
+
+def keep_request(world: World) -> None:
+    """A proxy keeps a write of the leader until its pod leads again: first after another pod, and then directly. The harness plays the proxy."""
+    _await_enforcement(world)
+    restarted = _deliver_after_restart(world, _lead(world, lambda _: True), has_interim_leader=True)
+    # On a busy machine, it may have lost the Lease during its drain.
+    if await_leader(world) is restarted:
+        _deliver_after_restart(world, restarted, has_interim_leader=False)

@@ -36,7 +36,7 @@ SWAP_STEP, REBUILD_STEP, MIGRATION_INTERVAL = 10, 35, 50
 NODE_LOSS_STEP = 51
 """The step in which the controller's leader loses its node. It follows a period without faults, so there is a leader."""
 NODE_LOSS_INTERVAL = 250
-"""The number of steps until the next node loss. Each one costs a full drain."""
+"""The number of steps until the next node loss."""
 WORKERS = 2
 OPERATORS = 2
 
@@ -98,12 +98,12 @@ EXTRA_FAULTS = {
 }
 """The faults that `--all` adds to a step. They have their own dice, so a seed has the same other faults with and without them."""
 
-SLOW_FAULTS = {"restart-unseen": 25, "lose-network": 40, "forget-mysql": 70, "promote-lost-replica": 85, "foreign-holder": 100, "delete-cut-off": 110}
+SLOW_FAULTS = {"restart-unseen": 25, "lose-network": 40, "keep-request": 45, "forget-mysql": 70, "promote-lost-replica": 85, "foreign-holder": 100, "delete-cut-off": 110}
 SLOW_FAULTS |= {"dump-postgres": 55, "dump-mysql": 60, "snapshot-mysql-unseen": 95, "promote-cascade-unseen": 115}
 """Further faults of `--all`, and the step of each. They take up to two minutes, so each has a step of its own. The early restart leaves an operator a long life, for `grown`."""
 
 NEEDS = {"forget": LOCKS, "swap-table": LOCKS, "forget-mysql": (REPLICATED_LOCK,), "promote-lost-replica": (REPLICATED_LOCK,)}
-NEEDS |= dict.fromkeys(("foreign-holder", "restart-unseen", "lose-network", "delete-cut-off"), (CONTROLLER_LOCK,))
+NEEDS |= dict.fromkeys(("foreign-holder", "restart-unseen", "lose-network", "delete-cut-off", "keep-request"), (CONTROLLER_LOCK,))
 NEEDS |= {fault: MYSQL_LOCKS if "mysql" in fault else POSTGRES_LOCKS for fault in (*ROLLBACKS, *PATRONI_FAULTS, "lose-guards")}
 """Faults that do nothing unless one of these locks runs."""
 

@@ -98,6 +98,11 @@ def restart_unseen(world: World) -> None:
 
 def stranger(world: World) -> Callable[[], object]:
     """A function that takes or renews the Lease for a holder that is no pod."""
+    return lease_for(world, STRANGER)
+
+
+def lease_for(world: World, holder: str) -> Callable[[], object]:
+    """A function that takes or renews the Lease for a new term of this holder."""
 
     def now() -> str:
         return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
@@ -105,7 +110,7 @@ def stranger(world: World) -> Callable[[], object]:
     def renew() -> None:
         world.kube.merge(LEASE, {"spec": {**term, "renewTime": now()}})
 
-    term = {"holderIdentity": STRANGER, "acquireTime": now(), "leaseTransitions": world.kube.call("GET", LEASE)["spec"]["leaseTransitions"] + 1}
+    term = {"holderIdentity": holder, "acquireTime": now(), "leaseTransitions": world.kube.call("GET", LEASE)["spec"]["leaseTransitions"] + 1}
     return renew
 
 

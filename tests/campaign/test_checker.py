@@ -199,17 +199,14 @@ class Rules(unittest.TestCase):
         self.assertEqual(found(*GRANTS, of("granted", epoch=2, holder="x")), ["epoch-repeated"])
         self.assertEqual(found(*GRANTS, of("mark", epoch=2, n=5), accepted([1, 6, 1, "x"])), ["stale-write"])
 
-    def test_a_grant_waits_for_the_drain_or_for_every_former_pod(self) -> None:
-        write = of("acknowledged", boundary="account-a", epoch=1, holder="x", first=1, last=1, sent=10.0)
-        stored = accepted([1, 1, 1, "x"]) | {"boundary": "account-a"}
-        for terminated, active_at, expected in (("y", 43.0, ["undrained"]), ("y", 45.0, []), ("x", 11.0, [])):
-            takeover = [of("terminated", holder=terminated), status(3, "z") | {"at": active_at}]
-            self.assertEqual(self.found(GRANTS[0], write, *takeover, stored), expected)
-
-    def test_a_new_epoch_of_the_same_pod_waits_for_the_drain(self) -> None:
-        write = of("acknowledged", boundary="account-a", epoch=1, holder="x", first=1, last=1, sent=10.0)
-        stored = accepted([1, 1, 1, "x"]) | {"boundary": "account-a"}
-        self.assertEqual(self.found(GRANTS[0], write, status(2, "x") | {"at": 20.0}, stored), ["undrained"])
+    def test_only_a_former_owners_pod_waits_for_the_full_drain(self) -> None:
+        write = of("acknowledged", boundary="account-a", epoch=1, holder="x_1", first=1, last=1, sent=10.0)
+        later = write | {"epoch": 3, "first": 2, "last": 2, "sent": 50.0}
+        before = [of("granted", epoch=1, holder="x_1"), write, status(2, "y") | {"at": 11.0}]
+        stored = accepted([1, 1, 1, "x_1"], [2, 2, 3, "x_1"]) | {"boundary": "account-a"}
+        for holder, active_at, expected in (("z", 12.0, []), ("x_2", 43.0, ["undrained"]), ("x_2", 45.0, [])):
+            self.assertEqual(self.found(*before, status(3, holder) | {"at": active_at}, stored | {"runs": [[1, 1, 1, "x_1"]]}), expected)
+        self.assertEqual(self.found(*before, status(3, "x_1") | {"at": 20.0}, later, stored), ["undrained"], "its later writes hide nothing")
 
     def test_a_slow_write_must_be_stored_before_the_next_grant_is_active(self) -> None:
         for active_at, verdict, is_stored, expected in (

@@ -161,7 +161,7 @@ class World:
         self.start_workers()
         until("every lock to be enforced", partial(self.is_enforced, self.locks), 120)
         if CONTROLLER_LOCK in self.boundaries:
-            # Its guard already enforces. The first proof takes a full drain, which overlaps with the first faults.
+            # Its guard already enforces. The first proof may overlap with the first faults.
             until("the controller to write", self.has_controller_written)
         for keyed in self.keyed_locks.values():
             keyed.await_progress()
@@ -273,18 +273,20 @@ class World:
         self.kubectl("apply", "-f", str(files / "crds"))
         self.kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", str(files / "crds"))
         self.kubectl("apply", "-f", str(ROOT / "hack/demo/rights.yaml"))
-        for policy in ("guard", "named"):
-            text = (files / f"{policy}.yaml").read_text()
-            if self.defect == "policy-only-audits":
-                text = text.replace("[Deny]", "[Audit]")
-            self.kubectl("apply", "-f", "-", given=text.replace("[OPERATORS]", "['system:serviceaccount:fencedlock:fencedlock']"))
+        text = self.render("guard", "--set=guard.named=true,guard.carry=false")
+        if self.defect == "policy-only-audits":
+            text = text.replace("[Deny]", "[Audit]")
+        self.kubectl("apply", "-f", "-", given=text)
+
+    def render(self, template: str, values: str) -> str:
+        """Renders one template of the release's chart."""
+        command = [str(self.tools / "helm"), "template", "fencedlock", str(self.release.chart), "--namespace=fencedlock"]
+        return subprocess.run([*command, f"--show-only=templates/{template}.yaml", values], check=True, text=True, stdout=subprocess.PIPE).stdout
 
     def enrol_controller(self) -> None:
         """Installs what the chart renders for the controller's entry in `guard.writers`."""
         writers = [{"serviceAccount": f"{NAMESPACE}/{CONTROLLER_ACCOUNT}", "lock": f"{NAMESPACE}/{CONTROLLER_LOCK}"}]
-        command = [str(self.tools / "helm"), "template", "fencedlock", str(self.release.chart), "--namespace=fencedlock"]
-        command += ["--show-only=templates/writers.yaml", f"--set-json=guard.writers={json.dumps(writers)}"]
-        text = subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
+        text = self.render("writers", f"--set-json=guard.writers={json.dumps(writers)}")
         # The operator compares the policy with its own copy, so a defect has to be in both.
         for original, replacement in PROGRAM.get(self.defect, []):
             text = text.replace(original, replacement)
