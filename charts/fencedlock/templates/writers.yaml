@@ -116,7 +116,7 @@ rules:
   resourceNames: [fencedlock-writers-enforce.{{ $namespace }}, fencedlock-writers-observe.{{ $namespace }}]
   verbs: [get]
 # The requests that an API server is executing. A new leader waits for those of its predecessor.
-- nonResourceURLs: [/debug/api_priority_and_fairness/dump_requests]
+- nonResourceURLs: [/debug/api_priority_and_fairness/dump_priority_levels, /debug/api_priority_and_fairness/dump_requests]
   verbs: [get]
 {{- range list "Role" "ClusterRole" }}
 ---

@@ -16,11 +16,7 @@ use fencedlock_testkit::{
     eventually,
     tools::{CHART, helm},
 };
-use k8s_openapi::{
-    api::{core::v1::Pod, rbac::v1::Role},
-    apimachinery::pkg::apis::meta::v1::MicroTime,
-    jiff::Timestamp,
-};
+use k8s_openapi::api::{core::v1::Pod, rbac::v1::Role};
 use kube::{
     Api, Client, Config,
     api::{DeleteParams, Patch},
@@ -39,7 +35,7 @@ pub const ACCOUNT: &str = "controller";
 /// The name of the lock and of its Lease.
 pub const LOCK: &str = "leader";
 pub const BOUNDARY: &str = "api-writes";
-/// A drain time that outlasts every test.
+/// A drain time that outlasts every test, so that only the API servers' answers can end a drain.
 pub const ENDLESS: Duration = Duration::from_hours(1);
 
 /// A pod that no kubelet runs, and a client whose token is bound to it.
@@ -338,62 +334,6 @@ impl Fixture {
             .patch_status(&replica.name, &Default::default(), &patch)
             .await
             .unwrap();
-    }
-
-    /// Deletes the pod gracefully, and reports that its container has exited at `exited`.
-    pub async fn delete_and_exit(&self, replica: &Replica, exited: Timestamp) {
-        // Only a pod on a node gets a grace period.
-        let path = format!(
-            "/api/v1/namespaces/{}/pods/{}/binding",
-            self.lab.namespace, replica.name
-        );
-        let binding =
-            json!({"metadata": {"name": replica.name}, "target": {"kind": "Node", "name": "node"}});
-        assert_eq!(
-            Requester::new(self.lab.admin.clone())
-                .send("POST", &path, JSON, &binding)
-                .await
-                .status,
-            201
-        );
-        self.pods()
-            .delete(&replica.name, &DeleteParams::default().grace_period(3600))
-            .await
-            .unwrap();
-        let exit = json!({"terminated": {"exitCode": 0, "finishedAt": exited}});
-        self.report_status(replica, "Succeeded", exit).await;
-    }
-
-    /// Renews the Lease for its owner, and returns the time of that write. The owner's clock is ahead, so a
-    /// deletion precedes an exit at that time however slowly the test runs.
-    pub async fn renew_before_exit(&self) -> Timestamp {
-        let time = Timestamp::now() + Duration::from_mins(10);
-        let patch = Patch::Merge(json!({"spec": {"renewTime": MicroTime(time)}}));
-        self.lab
-            .lease(LOCK)
-            .api
-            .patch(LOCK, &Default::default(), &patch)
-            .await
-            .unwrap();
-        time
-    }
-
-    /// Runs `start`, and waits until the operator process that it starts watches the lock's Lease.
-    pub async fn watching_lease<T>(&self, start: impl Future<Output = T>) -> T {
-        let lists = || {
-            let requests = self.lab.plane.requests_of(&self.lab.operator_user());
-            let is_list = |request: &&Value| {
-                let object = &request["objectRef"];
-                request["verb"] == "list"
-                    && object["resource"] == "leases"
-                    && object["name"] == LOCK
-            };
-            requests.iter().filter(is_list).count()
-        };
-        let before = lists();
-        let started = start.await;
-        eventually("the watch of the Lease to start", async || lists() > before).await;
-        started
     }
 
     pub async fn force_delete(&self, replica: &Replica) {

@@ -15,6 +15,8 @@ use tokio::{process::Command, task::JoinHandle};
 
 use crate::recover::on_call;
 
+use super::webhook::HeldWrite;
+
 const SHORT_DRAIN: Duration = Duration::from_secs(3);
 
 /// Starts a subcommand for the lock. The task yields its exit code and output.
@@ -57,7 +59,7 @@ fn assert_contains(output: &str, expected: &[&str]) {
     }
 }
 
-/// An enforcing boundary whose first owner has just been admitted. Its proof still waits for a drain.
+/// An enforcing boundary whose first owner has just been admitted.
 async fn with_leader() -> (Fixture, RunningOperator, Replica) {
     let fixture = Fixture::new().await;
     let lab = &fixture.lab;
@@ -75,7 +77,7 @@ async fn with_leader() -> (Fixture, RunningOperator, Replica) {
     (fixture, operator, leader)
 }
 
-/// Like `with_leader`, but proven, and with drains that end only when the former owner shuts down.
+/// Like `with_leader`, but proven, and with drains that end only when the API server has finished the earlier writes.
 async fn with_endless_drain() -> (Fixture, RunningOperator, Replica) {
     let (fixture, operator, leader) = with_leader().await;
     fixture
@@ -93,6 +95,7 @@ async fn with_endless_drain() -> (Fixture, RunningOperator, Replica) {
 async fn revoke_refuses_the_leader_at_once_and_succeeds_only_after_the_drain() {
     let (fixture, _operator, leader) = with_endless_drain().await;
     assert!(fixture.write(&leader).await);
+    let in_flight = HeldWrite::start(&fixture, &leader).await;
     let revoke = start(&fixture, "revoke", &["--reason", "a bad release"]);
     eventually("the leader to be refused", async || {
         !fixture.write(&leader).await
@@ -109,9 +112,7 @@ async fn revoke_refuses_the_leader_at_once_and_succeeds_only_after_the_drain() {
         })
         .await;
     assert!(!revoke.is_finished(), "{:?}", revoke.await);
-    fixture
-        .delete_and_exit(&leader, fixture.renew_before_exit().await)
-        .await;
+    in_flight.finish().await;
     assert_exit(
         revoke,
         0,
@@ -169,8 +170,9 @@ mod extended {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn status_and_page_show_the_account_and_its_drain() {
-        let (fixture, _operator, _) = with_endless_drain().await;
+        let (fixture, _operator, leader) = with_endless_drain().await;
         let lab = &fixture.lab;
+        let _in_flight = HeldWrite::start(&fixture, &leader).await;
         fixture.pod("second").await;
         lab.lease(LOCK)
             .put(Some("second"), Some(1), acquired_at(1))

@@ -1,6 +1,6 @@
 //! Closing, draining, opening and releasing a fence, with the backend called directly.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use fencedlock_core::{
     api::{Reason, WriteBoundary},
@@ -11,48 +11,13 @@ use fencedlock_lab::{
     service_account::{BOUNDARY, ENDLESS, Fixture, LOCK, activate, is_refused, until_draining},
 };
 use fencedlock_registry::BuiltInBackends;
-use fencedlock_store::{Activation, Backend, Backends, ExamineRequest, Handover, Owner};
+use fencedlock_store::{Activation, Backends, ExamineRequest, Handover, Owner};
 use fencedlock_test_servers::BackendExt;
-use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Client, api::Patch, client::Body};
 use serde_json::json;
 
 use super::webhook::{Webhook, held_config_map};
-
-/// `Ignore` is the defect twin: it admits the new owner while the former owner's create is still in flight.
-#[tokio::test]
-async fn a_held_create_is_stored_before_the_activation_only_with_a_drain() {
-    for in_flight in ["Drain", "Ignore"] {
-        let fixture = Fixture::new().await;
-        let (_, stalled) = fixture.after_takeover(json!({"inFlight": in_flight})).await;
-        let next = fixture.pod("next").await;
-        let backend = fixture.backend(ENDLESS).await;
-        let mut webhook = Webhook::install(&fixture.lab, "Validating").await;
-        let create = async {
-            stalled
-                .requester()
-                .send(
-                    "POST",
-                    &fixture.config_maps_path(),
-                    JSON,
-                    &held_config_map("late"),
-                )
-                .await
-        };
-        let takeover = async {
-            let review = webhook.next_review().await;
-            match in_flight {
-                "Drain" => until_draining(&*backend, &next.owner(3)).await,
-                _ => activate(&*backend, &next.owner(3)).await,
-            }
-            assert!(!fixture.write(&stalled).await);
-            assert_eq!(fixture.write(&next).await, in_flight == "Ignore");
-            review.allow().await;
-        };
-        assert_eq!(tokio::join!(create, takeover).0.status, 201);
-    }
-}
 
 /// A collection delete has no 34 s deadline, so the drain relies on each item being admitted separately.
 #[tokio::test]
@@ -87,132 +52,6 @@ async fn closing_the_fence_stops_a_running_collection_delete() {
             status
         );
     }
-}
-
-/// A backend whose drains end only early, and whose monitor runs. The Lease names the pod `owner`.
-async fn monitored_backend(fixture: &Fixture) -> Arc<dyn Backend> {
-    fixture
-        .lab
-        .lease(LOCK)
-        .put(Some("owner"), Some(0), None)
-        .await;
-    let backend = fixture.backend(ENDLESS).await;
-    fixture
-        .watching_lease(async {
-            drop(tokio::spawn(
-                backend.follow_changes(Arc::new(|_| ())).unwrap(),
-            ))
-        })
-        .await;
-    backend
-}
-
-#[tokio::test]
-async fn the_drain_ends_early_only_when_the_undrained_owner_has_shut_down_with_a_working_network() {
-    let fixture = Fixture::new().await;
-    let (_, stalled) = fixture.after_takeover(json!({})).await;
-    let exits = fixture.pod("exits").await;
-    let waits = fixture.pod("waits").await;
-    until_draining(&*fixture.backend(ENDLESS).await, &exits.owner(3)).await;
-
-    // Another operator process continues from the Role.
-    let backend = monitored_backend(&fixture).await;
-    let last_write = fixture.renew_before_exit().await;
-    fixture
-        .lab
-        .lease(LOCK)
-        .put(Some("exits"), Some(1), None)
-        .await;
-    fixture
-        .delete_and_exit(&exits, fixture.renew_before_exit().await)
-        .await;
-    until_draining(&*backend, &waits.owner(4)).await;
-    assert!(!fixture.write(&waits).await);
-    assert_eq!(
-        backend.observe().await.unwrap().fence.unwrap().epoch.get(),
-        4
-    );
-    let reported = backend
-        .examine_now(&ExamineRequest::default())
-        .await
-        .unwrap()
-        .fence
-        .unwrap();
-    assert_eq!(
-        reported.epoch.get(),
-        2,
-        "a status must not show a draining epoch as activated"
-    );
-
-    // Its container crashes. Then it is deleted, but exits long after its last write.
-    let exit = |at: Timestamp| json!({"terminated": {"exitCode": 1, "finishedAt": at}});
-    fixture
-        .report_status(&stalled, "Running", exit(last_write))
-        .await;
-    until_draining(&*backend, &waits.owner(4)).await;
-    fixture
-        .delete_and_exit(&stalled, last_write + Duration::from_secs(10))
-        .await;
-    until_draining(&*backend, &waits.owner(4)).await;
-    fixture
-        .report_status(&stalled, "Succeeded", exit(last_write))
-        .await;
-    activate(&*backend, &waits.owner(4)).await;
-    assert!(fixture.write(&waits).await);
-
-    // A force-deleted pod may still be running.
-    fixture.force_delete(&waits).await;
-    until_draining(&*backend, &fixture.pod("last").await.owner(5)).await;
-}
-
-#[tokio::test]
-async fn a_full_drain_also_waits_for_an_owner_that_has_shut_down() {
-    let fixture = Fixture::new().await;
-    let (_, owner) = fixture
-        .after_takeover(json!({"inFlight": "FullDrain"}))
-        .await;
-    let backend = fixture.backend(ENDLESS).await;
-    until_draining(&*backend, &owner.owner(3)).await;
-    assert!(!fixture.write(&owner).await);
-    activate(&*fixture.backend(Duration::ZERO).await, &owner.owner(3)).await;
-    // Repeating an activation does not close the fence again.
-    activate(&*backend, &owner.owner(3)).await;
-    assert!(fixture.write(&owner).await);
-
-    fixture
-        .lab
-        .lease(LOCK)
-        .put(Some("owner"), Some(0), None)
-        .await;
-    tokio::spawn(backend.follow_changes(Arc::new(|_| ())).unwrap());
-    fixture
-        .delete_and_exit(&owner, fixture.renew_before_exit().await)
-        .await;
-    let next = fixture.pod("next").await;
-    until_draining(&*backend, &next.owner(4)).await;
-    assert!(!fixture.write(&next).await);
-}
-
-/// In a rolling update, the pod is often gone before its Lease changes hands.
-#[tokio::test]
-async fn a_shutdown_is_remembered_after_the_pod_is_gone() {
-    let fixture = Fixture::new().await;
-    let (_, owner) = fixture.after_takeover(json!({})).await;
-    let lists = || {
-        let requests = fixture.lab.plane.requests_of(&fixture.lab.operator_user());
-        requests
-            .iter()
-            .filter(|request| request["objectRef"]["resource"] == "pods")
-            .count()
-    };
-    let before = lists();
-    let backend = monitored_backend(&fixture).await;
-    eventually("the pod watch to start", async || lists() > before).await;
-    fixture
-        .delete_and_exit(&owner, fixture.renew_before_exit().await)
-        .await;
-    fixture.force_delete(&owner).await;
-    activate(&*backend, &fixture.pod("next").await.owner(3)).await;
 }
 
 #[tokio::test]
@@ -353,7 +192,7 @@ async fn former_owners_are_refused_until_they_restart() {
     let fixture = Fixture::new().await;
     let started = json!({"running": {"startedAt": Timestamp::now()}});
     let (former, owner) = fixture
-        .after_takeover(json!({"refuse": "FormerOwners"}))
+        .after_takeover(json!({"refuse": "FormerOwners", "inFlight": "FullDrain"}))
         .await;
     fixture.report_status(&former, "Running", started).await;
     let next = fixture.pod("next").await;

@@ -174,8 +174,7 @@ mod extended {
         );
     }
 
-    /// The drain ends early when the former owner has shut down. That is safe only if its network, and every proxy
-    /// in front of the API server, pass on the closed connection.
+    /// So the drain cannot take a former owner's exit for the end of its requests.
     #[tokio::test]
     async fn dead_clients_write_survives_only_if_a_proxy_keeps_the_connection_open() {
         let lab = Lab::new().await;

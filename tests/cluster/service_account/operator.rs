@@ -10,6 +10,7 @@ use fencedlock_lab::{
     service_account::{ACCOUNT, BOUNDARY, ENDLESS, Fixture, LOCK, Replica},
 };
 use fencedlock_operator::{Scope, Settings};
+use fencedlock_store::Change;
 use fencedlock_test_servers::BackendExt;
 use fencedlock_testkit::{eventually, proxy::Proxy};
 use futures::{StreamExt, TryStreamExt};
@@ -20,6 +21,8 @@ use kube::{
 };
 use serde::de::DeserializeOwned;
 use serde_json::json;
+
+use super::webhook::HeldWrite;
 
 async fn acquire(lab: &Lab, holder: &str, term: i32) {
     lab.lease(LOCK)
@@ -99,8 +102,8 @@ async fn a_draining_grant_is_shown_without_a_warning_and_the_lock_stays_enforced
     let start = lab.locks().get(LOCK).await.unwrap();
     let started = Timestamp::now();
 
-    let _operator = fixture.watching_lease(fixture.operator(ENDLESS)).await;
-    let last_write = fixture.renew_before_exit().await;
+    let _operator = fixture.operator(ENDLESS).await;
+    let in_flight = HeldWrite::start(&fixture, &former).await;
     acquire(lab, "b", 1).await;
     lab.until_condition(LOCK, "EpochActive", "False", "Draining")
         .await;
@@ -119,7 +122,7 @@ async fn a_draining_grant_is_shown_without_a_warning_and_the_lock_stays_enforced
     );
     assert!(!fixture.write(&former).await && !fixture.write(&next).await);
 
-    fixture.delete_and_exit(&former, last_write).await;
+    in_flight.finish().await;
     lab.until_active(LOCK, 2, "b").await;
     assert!(fixture.write(&next).await && !fixture.write(&former).await);
     for lock in history(lab.locks(), &start).await {
@@ -219,7 +222,11 @@ async fn a_missing_role_is_reported_at_every_poll() {
     let backend = fixture.backend(Duration::ZERO).await;
     let monitor = tokio::spawn(
         backend
-            .follow_changes(Arc::new(move |change| sender.send(change).unwrap()))
+            .follow_changes(Arc::new(move |change| {
+                if change == Change::Guard {
+                    sender.send(()).unwrap();
+                }
+            }))
             .unwrap(),
     );
     eventually("repeated reports", async || changes.len() >= 3).await;

@@ -13,6 +13,8 @@ use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 
+use super::webhook::HeldWrite;
+
 async fn until_proven(backend: &dyn Backend) {
     eventually("a proof", async || {
         let examination = backend
@@ -39,9 +41,25 @@ async fn alteration(backend: &dyn Backend) -> String {
         .unwrap()
 }
 
-/// Checks that a proof waits for the drain time, and succeeds after it.
+/// Checks that the fence has recorded the need for a drain, and that a proof follows that.
 async fn assert_proof_needs_a_drain(fixture: &Fixture) {
+    let is_unsettled = async || {
+        let role = fixture.roles().get(&fixture.role_name()).await.unwrap();
+        !role.metadata.annotations.unwrap()["fencedlock.dev/fence"].contains(r#""unsettled":null"#)
+    };
+
+    assert!(is_unsettled().await);
+    until_proven(&*fixture.backend(ENDLESS).await).await;
+    assert!(!is_unsettled().await);
+}
+
+#[tokio::test]
+async fn the_first_proof_waits_for_a_drain_and_later_ones_write_nothing() {
+    let fixture = Fixture::new().await;
+    let (_, owner) = fixture.after_takeover(json!({})).await;
     let backend = fixture.backend(ENDLESS).await;
+
+    let in_flight = HeldWrite::start(&fixture, &owner).await;
     eventually("the proof to wait", async || {
         let report = backend.report(&ExamineRequest::default()).await.unwrap();
         if report.voids_proof && report.unproven_reason() == Some(Reason::Draining) {
@@ -51,14 +69,9 @@ async fn assert_proof_needs_a_drain(fixture: &Fixture) {
         }
     })
     .await;
-    until_proven(&*fixture.backend(Duration::ZERO).await).await;
-}
-
-#[tokio::test]
-async fn the_first_proof_waits_for_a_drain_and_later_ones_write_nothing() {
-    let fixture = Fixture::new().await;
-    fixture.after_takeover(json!({})).await;
+    in_flight.finish().await;
     assert_proof_needs_a_drain(&fixture).await;
+
     let roles = fixture
         .roles()
         .list(&Default::default())

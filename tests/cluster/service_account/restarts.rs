@@ -244,35 +244,24 @@ async fn the_former_owner_is_refused_whatever_keeps_its_successor_out() {
     election.until_leading("b", &election.b).await;
 }
 
-/// The leader may have exited because it lost its network, so its requests may still be in flight.
+/// The leader may have exited because it lost its network, so a request of its may not have arrived yet.
 #[tokio::test]
-async fn the_successor_of_a_crashed_leader_waits_for_the_drain_even_in_the_same_pod() {
+async fn the_successor_of_a_crashed_leader_waits_the_full_time_only_in_the_same_pod() {
     let (election, operator) = Election::start(&process("a", 1), json!({})).await;
+    let lab = &election.fixture.lab;
     operator.stop().await;
     let _operator = election.fixture.operator(ENDLESS).await;
     election.renew(21).await;
     election.restart(&election.a, 22).await;
-    for (transitions, successor, pod) in [
-        (1, process("a", 2), &election.a),
-        (2, process("b", 1), &election.b),
-    ] {
-        election
-            .acquire(&successor, transitions, 40 * i64::from(transitions))
-            .await;
-        let is_draining = |status: &FencedLockStatus| {
-            status
-                .recorded()
-                .is_some_and(|owner| owner.holder() == successor)
-                && status
-                    .owner
-                    .as_ref()
-                    .is_some_and(|owner| owner.grant == OwnerGrant::Draining)
-        };
-        election
-            .fixture
-            .lab
-            .until(LOCK, &format!("a drain for {successor}"), is_draining)
-            .await;
-        assert!(!election.fixture.write(pod).await);
-    }
+
+    election.acquire(&process("a", 2), 1, 40).await;
+    let is_draining = |status: &FencedLockStatus| {
+        let owner = status.owner.as_ref();
+        owner.is_some_and(|owner| owner.grant == OwnerGrant::Draining)
+    };
+    lab.until(LOCK, "a drain", is_draining).await;
+    assert!(!election.fixture.write(&election.a).await);
+
+    election.acquire(&process("b", 1), 2, 80).await;
+    election.until_leading(&process("b", 1), &election.b).await;
 }

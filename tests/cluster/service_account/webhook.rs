@@ -6,6 +6,7 @@ use std::{io, sync::Arc};
 use fencedlock_lab::{
     Lab,
     requests::{JSON, Requester},
+    service_account::{Fixture, Replica},
 };
 use fencedlock_testkit::{TIMEOUT, eventually};
 use k8s_openapi::ByteString;
@@ -18,6 +19,7 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     sync::mpsc,
+    task::JoinHandle,
     time::timeout,
 };
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
@@ -25,6 +27,37 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 /// A ConfigMap with the label that the webhook selects.
 pub fn held_config_map(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "labels": {"held": "true"}}})
+}
+
+/// A pod's creation of the ConfigMap `late`, which has passed the guard and waits at a webhook.
+pub struct HeldWrite {
+    review: Review,
+    status: JoinHandle<u16>,
+}
+
+impl HeldWrite {
+    pub async fn start(fixture: &Fixture, pod: &Replica) -> Self {
+        let mut webhook = Webhook::install(&fixture.lab, "Validating").await;
+        let (sender, path) = (pod.requester(), fixture.config_maps_path());
+        let create = async move {
+            sender
+                .send("POST", &path, JSON, &held_config_map("late"))
+                .await
+                .status
+        };
+
+        let status = tokio::spawn(create);
+        Self {
+            review: webhook.next_review().await,
+            status,
+        }
+    }
+
+    /// Lets the write continue, and waits until it is stored.
+    pub async fn finish(self) {
+        self.review.allow().await;
+        assert_eq!(self.status.await.unwrap(), 201);
+    }
 }
 
 /// Holds ConfigMap writes in one namespace: all of them in the mutating phase, and those with the label

@@ -1456,8 +1456,8 @@ spec:
                   inFlight:
                     default: Drain
                     description: |-
-                      Whether a new grant waits for requests of former owners that have already passed admission: `Drain` (up
-                      to 35 s), the default, `FullDrain` (35 s, even after a rolling update) or `Ignore`.
+                      Whether a new grant waits for requests of former owners that have already passed admission: `Drain` (until
+                      they have ended, at most 35 s), the default, `FullDrain` (always 35 s) or `Ignore`.
                     enum:
                     - Drain
                     - FullDrain

@@ -11,11 +11,10 @@ use super::{
 /// The handling of a former owner's requests that have passed admission but are not stored yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum InFlight {
-    /// The new grant waits 35 s, or until the former owner's pod was deleted and has shut down with a working
-    /// network.
+    /// The new grant waits until every API server has finished those requests, and 35 s if one cannot tell.
     #[default]
     Drain,
-    /// The new grant always waits 35 s. For networks in which a request can outlive its client.
+    /// The new grant always waits 35 s. It asks no API server.
     FullDrain,
     /// The new grant does not wait. Results in the limit `InFlightNotFenced`.
     Ignore,
@@ -38,8 +37,8 @@ pub struct ServiceAccountBoundary {
     /// The ServiceAccount's name, in the namespace of the lock's pods. Immutable.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Whether a new grant waits for requests of former owners that have already passed admission: `Drain` (up
-    /// to 35 s), the default, `FullDrain` (35 s, even after a rolling update) or `Ignore`.
+    /// Whether a new grant waits for requests of former owners that have already passed admission: `Drain` (until
+    /// they have ended, at most 35 s), the default, `FullDrain` (always 35 s) or `Ignore`.
     #[serde(default)]
     pub in_flight: InFlight,
     /// The pods whose writes are refused: `AllButOwner`, the default, or `FormerOwners` for a controller that

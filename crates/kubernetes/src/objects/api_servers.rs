@@ -68,27 +68,91 @@ impl ApiServers {
     /// # Errors
     /// The servers' addresses cannot be determined.
     pub(crate) async fn connect(&self, client: &Client) -> Result<ApiServerClients, StoreError> {
-        let complete = |clients| ApiServerClients {
-            clients,
-            incomplete_reason: None,
-            note: None,
-        };
-
         match self {
             Self::Configured => Ok(ApiServerClients {
                 note: Some("outside a cluster only the configured API server was tested"),
-                ..complete(vec![("from the kubeconfig".to_owned(), client.clone())])
+                ..ApiServerClients::complete(vec![(
+                    "from the kubeconfig".to_owned(),
+                    client.clone(),
+                )])
             }),
-            Self::These(clients) => Ok(complete(clients.clone())),
+            Self::These(clients) => Ok(ApiServerClients::complete(clients.clone())),
             Self::At(hosts, config) => connect_via(client, hosts, config).await,
             Self::Discovered(config) => {
                 let hosts = discover_addresses(client).await?;
-
-                let mut config = (**config).clone();
-                config.tls_server_name = Some(TLS_SERVER_NAME.to_owned());
-                connect_via(client, &hosts, &config).await
+                connect_via(client, &hosts, &for_any_address(config)).await
             }
         }
+    }
+
+    /// Like [`Self::connect`], but accepts no doubt that these are all API servers, each once.
+    ///
+    /// # Errors
+    /// The servers cannot be counted, or one of them was not reached.
+    pub(crate) async fn connect_to_all(
+        &self,
+        client: &Client,
+    ) -> Result<ApiServerClients, StoreError> {
+        let (hosts, config) = match self {
+            Self::These(_) => return self.connect(client).await,
+            Self::Configured if count_servers(client).await? == 1 => {
+                return self.connect(client).await;
+            }
+            Self::Configured => {
+                return Err(StoreError::refused(
+                    "outside the cluster, only one of several can be reached",
+                ));
+            }
+            Self::At(hosts, config) => (hosts.clone(), (**config).clone()),
+            Self::Discovered(config) => {
+                (discover_addresses(client).await?, for_any_address(config))
+            }
+        };
+
+        // Any address may be a load balancer's.
+        let (clients, missing) = match (count_servers(client).await?, hosts.as_slice()) {
+            (1, [host]) => (vec![(host.clone(), client_at(&config, host)?)], None),
+            (count, _) => connect_to_each(&hosts, &config, count).await?,
+        };
+        missing.map_or_else(
+            || Ok(ApiServerClients::complete(clients)),
+            |reason| Err(StoreError::unreachable(reason)),
+        )
+    }
+}
+
+impl ApiServerClients {
+    const fn complete(clients: Vec<(String, Client)>) -> Self {
+        Self {
+            clients,
+            incomplete_reason: None,
+            note: None,
+        }
+    }
+}
+
+/// A server's certificate need not name its own address.
+fn for_any_address(config: &Config) -> Config {
+    let mut config = config.clone();
+    config.tls_server_name = Some(TLS_SERVER_NAME.to_owned());
+    config
+}
+
+async fn identity_leases(client: &Client) -> kube::Result<Vec<Lease>> {
+    let api: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
+    apiserver::list_all(&api, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await
+}
+
+/// The number of running API servers. Fails if the cluster does not show it.
+async fn count_servers(client: &Client) -> Result<usize, StoreError> {
+    let leases = identity_leases(client).await;
+    let leases = leases.map_err(|error| api_error("counting the API servers", &error))?;
+
+    match count_live_servers(&leases, Timestamp::now()) {
+        0 => Err(StoreError::refused(
+            "kube-system has no API server identity Leases, so their number is unknown",
+        )),
+        count => Ok(count),
     }
 }
 
@@ -122,12 +186,7 @@ async fn connect_via(
     hosts: &[String],
     config: &Config,
 ) -> Result<ApiServerClients, StoreError> {
-    let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
-    let leases = apiserver::list_all(
-        &leases,
-        ListParams::default().labels(IDENTITY_LEASE_SELECTOR),
-    )
-    .await;
+    let leases = identity_leases(client).await;
 
     let mut clients = Vec::new();
     let mut incomplete_reason = None;
@@ -255,11 +314,8 @@ pub(crate) async fn count_renewed_within(
     client: &Client,
     period: SignedDuration,
 ) -> kube::Result<usize> {
-    let api: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
-    let leases =
-        apiserver::list_all(&api, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await?;
-
-    let renewals = leases
+    let renewals = identity_leases(client)
+        .await?
         .into_iter()
         .filter_map(|lease| lease.spec?.renew_time);
     Ok(renewals

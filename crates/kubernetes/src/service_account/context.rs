@@ -1,7 +1,7 @@
 //! One boundary's parameters, and the reads and writes that activations and proofs share.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::HashMap,
     fmt,
     sync::Arc,
     time::{Duration, Instant},
@@ -13,14 +13,13 @@ use fencedlock_core::{
         FencedLock, FencedLockStatus, GuardMode, InFlight, Reason, ServiceAccountBoundary,
         WriteBoundary,
     },
-    epoch::{Epoch, Holder},
+    epoch::Epoch,
     util::digest::hex,
 };
-use fencedlock_store::{OperatorIdentity, StoreError};
+use fencedlock_store::{OperatorIdentity, StoreContext, StoreError};
 use k8s_openapi::{
     api::core::v1::Pod,
     apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
-    jiff::Timestamp,
 };
 use kube::{Api, Client, CustomResourceExt, ResourceExt, api::ObjectMeta};
 use parking_lot::Mutex;
@@ -30,39 +29,22 @@ use super::{
     eligibility::{self, Ineligibility},
     enrolment::{self, Enrolment},
     policy::{self, InstallationId},
+    request_list::Requests,
     role::{FenceRole, RoleError},
-    shutdown::{DRAIN, Shutdown},
     state::{AccountFence, BoundaryVersion, FenceSettings},
 };
 use crate::objects::{KubernetesState, api_servers::api_error};
 
 /// The age at which a timer is discarded. Losing a timer only repeats a wait.
 const TIMER_RETENTION: Duration = Duration::from_hours(24);
-/// The number of entries in a [`RecentMap`]. Losing one only makes a drain take its full time.
-const MAX_RECENT_ENTRIES: usize = 1024;
+/// One second more than the API server's deadline for a write to a single object.
+const DRAIN: Duration = Duration::from_secs(35);
 
-/// A map that keeps only the entries that were written last.
-struct RecentMap<K, V>(Mutex<VecDeque<(K, V)>>);
-
-impl<K: PartialEq, V: Copy> RecentMap<K, V> {
-    fn new() -> Arc<Self> {
-        Arc::new(Self(Mutex::default()))
-    }
-
-    fn insert(&self, key: K, value: V) {
-        let mut entries = self.0.lock();
-        entries.retain(|(other, _)| *other != key);
-        entries.push_front((key, value));
-        entries.truncate(MAX_RECENT_ENTRIES);
-    }
-
-    fn get(&self, key: &K) -> Option<V> {
-        self.0
-            .lock()
-            .iter()
-            .find(|(other, _)| other == key)
-            .map(|(_, value)| *value)
-    }
+/// A wait for the requests from before an event.
+struct Timer {
+    started: Instant,
+    /// The account's writes in the first complete reading of the API servers' lists.
+    earlier_writes: Option<Requests>,
 }
 
 /// The moment from which a timer counts.
@@ -79,11 +61,7 @@ pub enum Milestone {
 pub struct SharedAccountState {
     pub drain: Duration,
     identity: Arc<OnceCell<OperatorIdentity>>,
-    timers: Arc<Mutex<HashMap<(String, Milestone), Instant>>>,
-    /// By pod UID.
-    shutdowns: Arc<RecentMap<String, Shutdown>>,
-    /// The time of the last write to a lock's Lease, by lock and holder.
-    lease_writes: Arc<RecentMap<(String, Holder), Timestamp>>,
+    timers: Arc<Mutex<HashMap<(String, Milestone), Timer>>>,
 }
 
 impl Default for SharedAccountState {
@@ -92,8 +70,6 @@ impl Default for SharedAccountState {
             drain: DRAIN,
             identity: Arc::default(),
             timers: Arc::default(),
-            shutdowns: RecentMap::new(),
-            lease_writes: RecentMap::new(),
         }
     }
 }
@@ -110,37 +86,32 @@ impl SharedAccountState {
         self.timers
             .lock()
             .get(&(event_id.to_owned(), milestone))
-            .map(Instant::elapsed)
+            .map(|timer| timer.started.elapsed())
     }
 
     /// Records a milestone, and returns the time since it was first reached.
     pub(super) fn reach(&self, event_id: &str, milestone: Milestone) -> Duration {
         let mut timers = self.timers.lock();
-        timers.retain(|_, started| started.elapsed() < TIMER_RETENTION);
+        timers.retain(|_, timer| timer.started.elapsed() < TIMER_RETENTION);
         timers
             .entry((event_id.to_owned(), milestone))
-            .or_insert_with(Instant::now)
+            .or_insert_with(|| Timer {
+                started: Instant::now(),
+                earlier_writes: None,
+            })
+            .started
             .elapsed()
     }
 
-    /// Remembers the pod if it has shut down. The kubelet often removes it before the Lease changes hands.
-    pub(super) fn record_pod(&self, pod: &Pod) {
-        if let Some((uid, shutdown)) = pod.uid().zip(Shutdown::of(pod)) {
-            self.shutdowns.insert(uid, shutdown);
-        }
-    }
-
-    pub(super) fn record_lease_write(&self, lock: String, holder: Holder, time: Timestamp) {
-        self.lease_writes.insert((lock, holder), time);
-    }
-
-    /// Whether a pod has shut down just after its last write to the lock's Lease as `holder`.
-    pub(super) fn has_shut_down_connected(&self, uid: &str, lock: String, holder: Holder) -> bool {
-        let evidence = self
-            .shutdowns
-            .get(&uid.to_owned())
-            .zip(self.lease_writes.get(&(lock, holder)));
-        evidence.is_some_and(|(shutdown, last_write)| shutdown.directly_follows(last_write))
+    /// Whether one of the `running` writes was in the first reading since the event was confirmed, which may be this one.
+    pub(super) fn has_earlier_write(&self, event_id: &str, running: &Requests) -> bool {
+        let mut timers = self.timers.lock();
+        timers
+            .get_mut(&(event_id.to_owned(), Milestone::Confirmed))
+            .is_none_or(|timer| {
+                let earlier = timer.earlier_writes.get_or_insert_with(|| running.clone());
+                !earlier.is_disjoint(running)
+            })
     }
 }
 
@@ -162,6 +133,8 @@ pub struct AccountGuard {
     pub(super) has_contract: bool,
     /// The epoch in the boundary's status. A Role below it was rolled back.
     recorded_epoch: Option<Epoch>,
+    /// How long refused pods may run without an elected owner.
+    pub(super) lock_out_grace: Duration,
     pub kubernetes: KubernetesState,
     pub shared: SharedAccountState,
 }
@@ -177,14 +150,14 @@ impl fmt::Debug for AccountGuard {
 impl AccountGuard {
     /// Returns `None` for a boundary of another type.
     pub fn new(
-        client: &Client,
+        context: &StoreContext,
         boundary: &WriteBoundary,
         kubernetes: &KubernetesState,
         shared: &SharedAccountState,
     ) -> Option<Self> {
         let status = boundary.status.as_ref();
         Some(Self {
-            client: client.clone(),
+            client: context.client.clone(),
             boundary: BoundaryVersion {
                 namespace: boundary.namespace()?,
                 name: boundary.name_any(),
@@ -198,6 +171,7 @@ impl AccountGuard {
             recorded_epoch: status
                 .and_then(|status| status.fence.as_ref())
                 .map(|fence| fence.epoch),
+            lock_out_grace: context.timers.lock_out,
             kubernetes: kubernetes.clone(),
             shared: shared.clone(),
         })

@@ -40,6 +40,25 @@ impl Enrolment {
         format!("system:serviceaccount:{}:{}", self.namespace, self.name)
     }
 
+    /// An account that does not exist, and whose fence admits the operator's pods.
+    pub(super) fn owned_canary(&self) -> Self {
+        self.canary("canary.owned")
+    }
+
+    /// An account that does not exist, and whose fence admits no pod.
+    pub(super) fn vacant_canary(&self) -> Self {
+        self.canary("canary.vacant")
+    }
+
+    fn canary(&self, name: &str) -> Self {
+        Self {
+            namespace: self.operator_namespace.clone(),
+            name: name.to_owned(),
+            binding_uid: None,
+            ..self.clone()
+        }
+    }
+
     /// Returns `None` if the binding does not connect the policy to the fence, or enrols the operator itself.
     fn from_binding(binding: &RoleBinding, operator_user: &str) -> Option<Self> {
         let annotations = binding.annotations();

@@ -33,8 +33,7 @@ fn drain_assumptions(in_flight: InFlight) -> Option<String> {
         "the drain assumes that etcd commits no write after the API server's 34 s deadline";
     match in_flight {
         InFlight::Drain => Some(format!(
-            "{deadline}, and that the API server sees a deleted pod's connections close if that pod wrote to \
-             the Lease in its last seconds"
+            "{deadline}, and that a cancelled write reaches etcd before a later one of the same API server"
         )),
         InFlight::Ignore => None,
         InFlight::FullDrain => Some(deadline.to_owned()),
@@ -200,13 +199,25 @@ impl AccountGuard {
         Ok((!has_other_pod).then_some(fence))
     }
 
-    /// The reason that there is no proof while requests of unknown pods may be in flight.
-    fn settling(&self) -> Ineligibility {
-        let message = format!(
-            "the guard enforces, and the proof waits {} s for requests that were admitted earlier",
-            self.drain_time().as_secs()
-        );
-        (Reason::Draining, message)
+    /// Fails while requests of unknown pods may be in flight. Every API server must have confirmed the fence.
+    async fn settle(
+        &self,
+        event_id: &str,
+        guard: &InstalledParts,
+        fence: &AccountFence,
+    ) -> Result<(), Ineligibility> {
+        if self.shared.reach(event_id, Milestone::Confirmed) >= self.drain_time() {
+            return Ok(());
+        }
+
+        let answer = self.ask_servers(event_id, &guard.account, fence).await;
+        answer.map_err(|cause| {
+            let message = format!(
+                "the guard enforces, and the proof waits up to {} s for requests that were admitted earlier, because {cause}",
+                self.drain_time().as_secs()
+            );
+            (Reason::Draining, message)
+        })
     }
 
     /// Audits first, so that a report that keeps the last proof has all bypasses and limits.
@@ -225,19 +236,22 @@ impl AccountGuard {
         }
     }
 
-    /// Runs the probes, and marks the fence as settled once it has been confirmed for the drain time.
+    /// Runs the probes, and marks the fence as settled once it is confirmed and drained.
     async fn prove(
         &self,
         mut guard: InstalledParts,
         mut fence: AccountFence,
         mut report: Examination,
     ) -> Result<Examination, RoleError> {
-        let settling = fence
-            .unsettled
-            .as_ref()
-            .and_then(|id| self.shared.elapsed(id, Milestone::Confirmed));
-        if settling.is_some_and(|elapsed| elapsed < self.drain_time()) {
-            return Ok(unproven(report, self.settling()));
+        // The probes need not be repeated while a drain continues.
+        if let Some(event_id) = &fence.unsettled
+            && self
+                .shared
+                .elapsed(event_id, Milestone::Confirmed)
+                .is_some()
+            && let Err(obstacle) = self.settle(event_id, &guard, &fence).await
+        {
+            return Ok(unproven(report, obstacle));
         }
 
         let servers = self.kubernetes.servers.connect(&self.client).await?;
@@ -266,10 +280,11 @@ impl AccountGuard {
             }
         }
 
-        if let Some(event_id) = fence.unsettled.take() {
-            if self.shared.reach(&event_id, Milestone::Confirmed) < self.drain_time() {
-                return Ok(unproven(report, self.settling()));
+        if let Some(event_id) = &fence.unsettled {
+            if let Err(obstacle) = self.settle(event_id, &guard, &fence).await {
+                return Ok(unproven(report, obstacle));
             }
+            fence.unsettled = None;
             guard.role.store(&fence).await?;
         }
         Ok(report)

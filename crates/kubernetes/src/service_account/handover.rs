@@ -3,18 +3,18 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{GuardMode, InFlight, Reason};
+use fencedlock_core::api::{GuardMode, Reason};
 use fencedlock_store::{Activation, Handover, Owner, StoreError};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use tokio::time::timeout;
 
 use super::{
     context::{AccountGuard, InstalledParts, Milestone, event_id},
+    drain::Undrained,
     eligibility::{Ineligibility, unidentified_owner},
     pods,
     probe::{self, Confirmation, Unconfirmed},
     role::RoleError,
-    shutdown,
     state::{AccountFence, Drain},
 };
 use crate::objects::api_servers::count_renewed_within;
@@ -121,8 +121,18 @@ impl AccountGuard {
             Closure::Draining { elapsed, skipped } => (elapsed, skipped),
             Closure::Blocked(failure) => return Ok(Some(blocked(&failure))),
         };
-        if elapsed < self.drain_time() && !self.has_ended_early(guard, fence, &drain).await? {
-            return Ok(Some(Handover::Draining(self.drain_message())));
+        if elapsed < self.drain_time() {
+            let answer = match &skipped {
+                Some(cause) => Err(Undrained::MissingServer(cause.clone())),
+                None if fence.drains_next_pod() => Err(Undrained::FormerOwnersPod),
+                None => self.ask_servers(&drain.id, &guard.account, fence).await,
+            };
+            if let Err(cause) = answer {
+                return Ok(Some(Handover::Draining(format!(
+                    "waiting up to {} s for a former owner's requests in flight, because {cause}",
+                    self.drain_time().as_secs()
+                ))));
+            }
         }
 
         match skipped {
@@ -272,43 +282,5 @@ impl AccountGuard {
             }
             Some(failure) => Closure::Blocked(failure),
         })
-    }
-
-    fn drain_message(&self) -> String {
-        let wait = format!(
-            "{} s for a former owner's requests in flight",
-            self.drain_time().as_secs()
-        );
-        if self.spec.in_flight == InFlight::FullDrain {
-            format!("waiting {wait}")
-        } else {
-            format!("waiting up to {wait}")
-        }
-    }
-
-    /// Whether the API server has dropped the requests that the drain waits for.
-    async fn has_ended_early(
-        &self,
-        guard: &InstalledParts,
-        fence: &AccountFence,
-        drain: &Drain,
-    ) -> Result<bool, StoreError> {
-        // A drain records one owner. It has more pods only with `refuse: FormerOwners`, where no writer waits.
-        let only_pod = drain.pods.first().filter(|_| drain.pods.len() == 1);
-        let (InFlight::Drain, Some(uid), Some(holder)) =
-            (self.spec.in_flight, only_pod, fence.activated().holder)
-        else {
-            return Ok(false);
-        };
-
-        let pods = pods::list(&self.client, &guard.account).await?;
-        if let Some(pod) = pods::find(&pods, uid) {
-            self.shared.record_pod(pod);
-        }
-
-        Ok(!shutdown::is_shared_identity(&holder, uid, &pods)
-            && self
-                .shared
-                .has_shut_down_connected(uid, self.boundary.qualified_lock(), holder))
     }
 }

@@ -2,25 +2,28 @@
 //! admission policies read through the authorizer (`charts/fencedlock/files/writers.yaml`).
 //!
 //! Start with `state`, the pure rules of the fence, and `handover`, which closes, confirms, drains and opens
-//! it. `examine` and `prove` test the guard, and `release` opens it once its WriteBoundary is deleted.
+//! it. `drain` decides when no earlier write can be stored any more. `examine` and `prove` test the guard, and `release` opens it once its WriteBoundary is deleted.
 
 pub mod backend;
 mod bypass;
 mod context;
 mod diagnosis;
+mod drain;
 mod eligibility;
 mod enrolment;
 mod examine;
 mod factory;
 mod handover;
+mod lock_out;
+mod lock_out_monitor;
 mod monitor;
 mod pods;
 mod policy;
 mod probe;
 mod prove;
 mod release;
+mod request_list;
 mod role;
-mod shutdown;
 mod state;
 mod workloads;
 

@@ -1,5 +1,4 @@
-//! Detects changes of the guard and of the account's workloads between proofs, and records the evidence
-//! that can end a drain early: pods that shut down, and writes to the Lease.
+//! Detects changes of the guard and of the account's workloads between proofs.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -8,29 +7,25 @@ use std::{
 
 use fencedlock_client::apiserver::{self, WATCH_SECONDS};
 use fencedlock_core::{
-    api::{GuardMode, InFlight, LenientLease, Refuse},
-    epoch::{Epoch, term::LeaseView},
+    api::{GuardMode, Refuse},
+    epoch::Epoch,
 };
 use fencedlock_store::{
     Change, ChangeCallback, StoreError,
     change_detector::{ChangeDetector, Indicators},
 };
-use futures::{FutureExt, StreamExt, future::join3};
-use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
+use futures::{FutureExt, StreamExt, future::join};
+use k8s_openapi::jiff::Timestamp;
 use kube::{
-    Api, ResourceExt,
-    runtime::{WatchStreamExt, watcher, watcher::Event},
+    ResourceExt,
+    runtime::{watcher, watcher::Event},
 };
 use tokio::time::{sleep, timeout};
 
-use super::{
-    context::AccountGuard, enrolment::Enrolment, pods, policy::InstallationId, shutdown, workloads,
-};
+use super::{context::AccountGuard, enrolment::Enrolment, pods, policy::InstallationId, workloads};
 
 /// The guard is polled, because a watch on a dead connection would hide a missing Role for too long.
 const POLL_INTERVAL: Duration = Duration::from_secs(4);
-/// How often the name of the Lease is read from the lock. After a change, drains take their full time until then.
-const LEASE_NAME_INTERVAL: Duration = Duration::from_mins(5);
 
 /// The properties of a guard whose change requires a new proof. An ordinary takeover changes none.
 #[derive(Default, PartialEq, Eq)]
@@ -58,12 +53,7 @@ impl AccountGuard {
             self.boundary.name.as_str(),
         );
         let cluster = self.kubernetes.follow(&self.client, boundary, &on_change);
-        join3(
-            cluster,
-            self.clone().monitor_lease(),
-            self.monitor_guard(on_change),
-        )
-        .map(drop)
+        join(cluster, self.monitor_guard(on_change)).map(drop)
     }
 
     async fn monitor_guard(self, on_change: ChangeCallback) {
@@ -73,56 +63,6 @@ impl AccountGuard {
                 changed = self.poll_guard(account.as_ref(), &on_change) => changed,
                 () = self.watch_pods(account.as_ref(), &on_change) => None,
             };
-        }
-    }
-
-    async fn monitor_lease(self) {
-        if self.mode != GuardMode::Enforce || self.spec.in_flight != InFlight::Drain {
-            return;
-        }
-
-        loop {
-            let lock = timeout(POLL_INTERVAL, Box::pin(self.lock()))
-                .await
-                .ok()
-                .and_then(Result::ok)
-                .flatten();
-            match lock.and_then(|lock| lock.spec.coordinator.lease) {
-                Some(lease) => {
-                    timeout(LEASE_NAME_INTERVAL, self.watch_lease(&lease.name))
-                        .await
-                        .unwrap_or_default();
-                }
-                None => sleep(POLL_INTERVAL).await,
-            }
-        }
-    }
-
-    /// Records each holder's last write. A missed write only makes the drain take its full time.
-    async fn watch_lease(&self, name: &str) {
-        let api = |client| Api::<LenientLease>::namespaced(client, &self.boundary.namespace);
-        let config = watcher::Config::default()
-            .fields(&format!("metadata.name={name}"))
-            .timeout(WATCH_SECONDS);
-        let events = apiserver::watch(self.client.clone(), api, config);
-        let mut versions = events
-            .map(|event| event.map_err(|failure| failure.error))
-            .applied_objects()
-            .boxed();
-
-        let mut previous = None;
-        while let Some(version) = versions.next().await {
-            let lease = version
-                .ok()
-                .map(|lease| LeaseView::from(Lease::from(lease)));
-            if let Some((holder, time)) = lease
-                .as_ref()
-                .and_then(|lease| shutdown::lease_write(previous.as_ref(), lease))
-            {
-                self.shared
-                    .record_lease_write(self.boundary.qualified_lock(), holder, time);
-            }
-            previous = lease;
         }
     }
 
@@ -216,14 +156,11 @@ impl AccountGuard {
             match event {
                 Ok(Event::Init) => workload_by_pod.clear(),
                 Ok(Event::InitApply(pod) | Event::Apply(pod)) => {
-                    self.shared.record_pod(&pod);
                     workload_by_pod.insert(pod.name_any(), workloads::of(&pod));
                 }
                 Ok(Event::Delete(pod)) => {
-                    self.shared.record_pod(&pod);
                     workload_by_pod.remove(&pod.name_any());
                 }
-                // A missed shutdown only makes the drain take its full time.
                 Ok(Event::InitDone) | Err(_) => {}
             }
 

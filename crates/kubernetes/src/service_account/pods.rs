@@ -17,6 +17,8 @@ use crate::objects::api_servers::api_error;
 
 /// The minimum time for which a deleted pod stays a former owner. API servers cache its token briefly.
 const DELETED_POD_RETENTION: SignedDuration = SignedDuration::from_mins(2);
+/// How long a restart counts as recent: a full drain, and 5 s by which a node's clock may be behind.
+const RECENT_RESTART: SignedDuration = SignedDuration::from_secs(40);
 
 /// The API and the field selector for the account's pods.
 pub(super) fn query(client: &Client, account: &Enrolment) -> (Api<Pod>, String) {
@@ -72,4 +74,62 @@ pub(super) fn is_obsolete(
     PodView::from(pod.clone())
         .holders(containers)
         .all(|container| matches!(container.life, RunState::Since(started) if started > threshold))
+}
+
+/// Whether one of the named containers, or any if none is named, has recently replaced a process.
+pub(super) fn has_just_restarted(pod: &Pod, containers: &[String], now: Timestamp) -> bool {
+    let statuses = pod
+        .status
+        .iter()
+        .flat_map(|status| &status.container_statuses)
+        .flatten();
+    let mut restarted = statuses
+        .filter(|container| containers.is_empty() || containers.contains(&container.name))
+        .filter(|container| container.restart_count > 0);
+
+    restarted.any(|container| {
+        let running = container
+            .state
+            .as_ref()
+            .and_then(|state| state.running.as_ref());
+        let started = running.and_then(|running| running.started_at.as_ref());
+        started.is_none_or(|started| now.duration_since(started.0) < RECENT_RESTART)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_recent_restart_of_the_controllers_container_counts() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let running = |second| json!({"running": {"startedAt": at(second)}});
+
+        for (case, name, restarts, state, expected) in [
+            ("a new pod", "manager", 0, running(99), false),
+            ("a restart", "manager", 1, running(61), true),
+            ("an old restart", "manager", 1, running(60), false),
+            (
+                "a restart that is under way",
+                "manager",
+                1,
+                json!({"waiting": {}}),
+                true,
+            ),
+            ("a sidecar's restart", "proxy", 1, running(99), false),
+        ] {
+            let container = json!({"name": name, "restartCount": restarts, "state": state});
+            let pod = serde_json::from_value(json!({"status": {"containerStatuses": [container]}}))
+                .unwrap();
+
+            assert_eq!(
+                has_just_restarted(&pod, &["manager".to_owned()], at(100)),
+                expected,
+                "{case}"
+            );
+        }
+    }
 }

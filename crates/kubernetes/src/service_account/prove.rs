@@ -44,12 +44,7 @@ impl AccountGuard {
             StoreError::refused("the operator's token is not bound to a pod: run it in the cluster")
         })?;
 
-        let [owned, vacant] = ["canary.owned", "canary.vacant"].map(|name| Enrolment {
-            namespace: account.operator_namespace.clone(),
-            name: name.to_owned(),
-            binding_uid: None,
-            ..account.clone()
-        });
+        let (owned, vacant) = (account.owned_canary(), account.vacant_canary());
         retry_on_conflict(|| prepare_canary(&self.client, &owned, &operator_pod, true)).await?;
         retry_on_conflict(|| prepare_canary(&self.client, &vacant, &operator_pod, false)).await?;
 

@@ -149,6 +149,22 @@ impl FenceRole {
     }
 }
 
+/// Creates an account's Role without rules. Even if it exists, the request passes through etcd's log, which finds that out.
+pub(super) async fn create_unless_present(
+    client: &Client,
+    enrolment: &Enrolment,
+) -> Result<(), StoreError> {
+    let api = Api::<Role>::namespaced(client.clone(), &enrolment.operator_namespace);
+    let role = empty_role(enrolment.role_name(), enrolment);
+
+    match api.create(&PostParams::default(), &role).await {
+        Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
+        result => result
+            .map(drop)
+            .map_err(|error| api_error("creating a Role", &error)),
+    }
+}
+
 /// A Role that is not stored yet. The enrolment's RoleBinding owns it, so that garbage collection keeps a later
 /// enrolment from reviving an obsolete fence.
 fn empty_role(name: String, enrolment: &Enrolment) -> Role {

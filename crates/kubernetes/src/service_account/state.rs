@@ -77,7 +77,7 @@ fn exception_targets(exception: &WriteException) -> Vec<String> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Drain {
-    /// Changes when a pod is added, which restarts the timer of every operator replica.
+    /// Changes when a pod is added or returns, which restarts the timer of every operator replica.
     pub id: String,
     pub pods: BTreeSet<String>,
     /// The epoch and holder of the last completed activation.
@@ -182,12 +182,30 @@ impl AccountFence {
             self.former.truncate(MAX_FORMER_OWNERS);
         }
 
-        self.former
-            .retain(|former| Some(&former.pod) != owner.pod_uid.as_ref());
+        if let Some(pod) = &owner.pod_uid {
+            self.readmit(pod, event_id);
+        }
         self.epoch = owner.epoch;
         self.holder.clone_from(&owner.holder);
         self.pod.clone_from(&owner.pod_uid);
         Ok(())
+    }
+
+    /// Ends a pod's time as a former owner. A request of its earlier term may still arrive, so the drain waits for it too.
+    fn readmit(&mut self, pod: &str, event_id: &str) {
+        let was_owner = self.former.iter().any(|former| former.pod == pod);
+        self.former.retain(|former| former.pod != pod);
+
+        if was_owner && self.enforces() {
+            self.close_for(pod.to_owned(), event_id);
+        }
+    }
+
+    /// Whether the fence is closed for the pod that it will admit next. No API server can list a request that has not
+    /// arrived, and the open fence would accept it.
+    pub(super) fn drains_next_pod(&self) -> bool {
+        let next = self.drain.as_ref().zip(self.pod.as_ref());
+        next.is_some_and(|(drain, pod)| drain.pods.contains(pod))
     }
 
     /// Closes the fence, and adds a pod to the drain. `event_id` restarts the drain's timer.

@@ -73,9 +73,40 @@ fn a_new_term_of_the_same_pod_is_drained_unless_its_identity_names_the_same_proc
     }
 }
 
+#[test]
+fn the_drain_waits_for_the_next_pod_only_if_that_was_an_owner_before() {
+    // A full stop ends a drain, and a hyphen is an epoch without an owner.
+    for (owners, expected) in [
+        ("b", false),
+        ("b.c", false),
+        ("-.b", false),
+        ("ab", false),
+        ("a", true),
+        ("ba", true),
+        ("b.a", true),
+        ("-.a", true),
+        ("b.ca", true),
+    ] {
+        let mut fence = enforcing(Refuse::AllButOwner);
+
+        for (epoch, step) in (2..).zip(owners.chars()) {
+            match step {
+                '.' => fence.drain = None,
+                '-' => advance(&mut fence, epoch, "").unwrap(),
+                pod => advance(&mut fence, epoch, &pod.to_string()).unwrap(),
+            }
+        }
+        assert_eq!(fence.drains_next_pod(), expected, "{owners}");
+
+        let (before, pod) = (fence.clone(), fence.pod.clone().unwrap());
+        advance(&mut fence, before.epoch.get(), &pod).unwrap();
+        assert_eq!(fence, before, "a repeated activation of {owners}");
+    }
+}
+
 /// Otherwise leaders that exit on their first refused write would prolong the drain forever.
 #[test]
-fn only_a_pod_that_could_write_restarts_the_drain() {
+fn a_new_pod_restarts_the_drain_only_if_its_predecessor_could_write() {
     for (refuse, id, pods) in [
         (Refuse::AllButOwner, "event-2", vec!["a"]),
         (Refuse::FormerOwners, "event-3", vec!["a", "b"]),
@@ -88,6 +119,16 @@ fn only_a_pod_that_could_write_restarts_the_drain() {
         assert_eq!(drain.id, id);
         assert_eq!(Vec::from_iter(drain.pods), pods);
     }
+}
+
+#[test]
+fn a_former_owners_pod_restarts_the_drain() {
+    let mut fence = enforcing(Refuse::AllButOwner);
+    advance(&mut fence, 2, "b").unwrap();
+
+    advance(&mut fence, 3, "a").unwrap();
+
+    assert_eq!(fence.drain.unwrap().id, "event-3");
 }
 
 #[test]
