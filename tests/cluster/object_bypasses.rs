@@ -485,15 +485,15 @@ async fn every_bypass_permission_is_reported() {
 
 /// The administrator's namespace is neither the targets' nor the operator's.
 #[tokio::test]
-async fn impersonating_an_administrator_changes_the_verdict_and_running_pods_as_one_does_not() {
+async fn impersonating_an_administrator_changes_the_verdict_and_reading_its_token_does_not() {
     let plane = start_guarded_plane("administrator").for_this_test();
     let objects = ObjectFixture::on(plane).await;
     let kubectl = |command: &str| plane.kubectl(&Vec::from_iter(command.split(' ')), "");
     let worker = format!("--serviceaccount={}:worker", objects.lab.namespace);
     kubectl("create namespace ci");
-    kubectl("create role pods --verb=create --resource=pods -n ci");
+    kubectl("create role read --verb=get --resource=secrets -n ci");
     kubectl(&format!(
-        "create rolebinding pods --role=pods {worker} -n ci"
+        "create rolebinding read --role=read {worker} -n ci"
     ));
     kubectl("create role act --verb=impersonate --resource=serviceaccounts -n ci");
     kubectl(
@@ -514,7 +514,7 @@ async fn impersonating_an_administrator_changes_the_verdict_and_running_pods_as_
         .lab
         .fencedlock(&["audit", "--cluster", "--output=json"]);
     assert!(
-        report.contains("run pods as a trusted account (pods in ci)"),
+        report.contains("if it is in a Secret (secrets in ci)"),
         "{report}"
     );
 
