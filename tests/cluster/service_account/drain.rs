@@ -414,8 +414,11 @@ async fn a_server_that_may_exist_beside_those_that_answer_causes_the_full_wait()
 
 /// The name of the ConfigMap at which [`start_slow_link`] stops.
 const SLOW: &str = "on-its-way-to-etcd";
+/// A part of the name of the Role that the barrier creates.
+const BARRIER: &str = "canary.vacant";
 
-/// Starts a relay to etcd. When [`SLOW`] is written, it sets `is_stopped`, and forwards nothing while that is true.
+/// Starts a relay to etcd. When [`SLOW`] is written, it sets `is_stopped`, and forwards no write while that is true.
+/// Watches continue, so that the server can confirm the fence.
 async fn start_slow_link(etcd: SocketAddr, is_stopped: watch::Sender<bool>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -454,12 +457,14 @@ async fn relay(
             is_stopped.send_replace(true);
         }
 
-        drop(
-            is_stopped
-                .subscribe()
-                .wait_for(|is_stopped| !is_stopped)
-                .await,
-        );
+        if is_slow_write || String::from_utf8_lossy(&buffer[..count]).contains(BARRIER) {
+            drop(
+                is_stopped
+                    .subscribe()
+                    .wait_for(|is_stopped| !is_stopped)
+                    .await,
+            );
+        }
         to_etcd.write_all(&buffer[..count]).await?;
         // The cancellation comes too late: the server's watch on this connection already reports the write.
         if is_slow_write {

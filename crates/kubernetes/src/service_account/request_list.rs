@@ -12,8 +12,8 @@ use super::enrolment::Enrolment;
 
 /// The number of requests of each priority level. The operator needs `get` on both non-resource URLs.
 const COUNTS_PATH: &str = "/debug/api_priority_and_fairness/dump_priority_levels";
-/// A server starts no request while it sends its list. Up to this length, the list fits into its socket's buffer, so an
-/// operator that stalls or loses its network cannot stop the server.
+/// A server starts no request while it sends its list. This many rows with ordinary paths fit into its socket's
+/// buffer, so that an operator that stalls or loses its network does not stop the server.
 const MAX_REQUESTS: usize = 64;
 const PATH: &str = "/debug/api_priority_and_fairness/dump_requests";
 const READ_VERBS: [&str; 3] = ["get", "list", "watch"];
