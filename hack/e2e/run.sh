@@ -137,6 +137,7 @@ init_cronjob
 enforce_cronjob
 test_fleet_rolling_update
 test_fleet_stall
+test_fleet_former_pod
 test_cronjob_stall
 
 step "A worker in a pod takes the Lease with the token that the kubelet gives it"

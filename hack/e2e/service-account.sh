@@ -5,6 +5,7 @@
 fleet_lock() { kubectl get fencedlock -n fleet web-controller -o "jsonpath=$1"; }
 last_writer() { kubectl get configmap -n fleet web -o 'jsonpath={.data.owner}'; }
 last_writer_is_not() { [[ $(last_writer) =~ .+ && ${BASH_REMATCH[0]} != "$1" ]]; }
+waits_for_former_pod() { [[ $(fleet_lock '{.status.conditions[?(@.reason=="Draining")].message}') == *"former owner's pod"* ]]; }
 scale_fleet() { kubectl scale -n fleet deployment/web-controller --replicas="$1" > /dev/null; }
 write_without_pod() { kubectl create configmap -n fleet other --as system:serviceaccount:fleet:web-controller --dry-run=server > "$work/refused" 2>&1; }
 
@@ -27,7 +28,6 @@ stall_before_write() {
   return 1
 }
 
-# Called early, because the first proof takes a full drain period.
 deploy_fleet() {
   step "Deploy a controller whose ServiceAccount is fenced"
   kubectl create namespace fleet > /dev/null
@@ -51,7 +51,7 @@ YAML
 
 test_fleet_rolling_update() {
   local former
-  step "A rolling update behind the ServiceAccount boundary: the drain ends when the old pod has shut down"
+  step "A rolling update behind the ServiceAccount boundary: the drain ends early"
   reaches fleet fencedlock/web-controller '{.status.verdict}' Enforced
   until_true "the first pod does not write" last_writer_is_not ''
   former=$(last_writer)
@@ -63,16 +63,14 @@ test_fleet_rolling_update() {
 
 test_fleet_stall() {
   local former pid
-  step "Its leader stalls (SIGSTOP). The standby writes after a full drain; the former leader resumes and is refused"
+  step "Its leader stalls (SIGSTOP). The drain ends early, and the standby writes; the former leader resumes and is refused"
   former=$(last_writer)
   pid=$(process_of "$former")
   scale_fleet 2
   until_true "$former was never between a read and a write" stall_before_write "$former" "$pid"
-  reaches fleet fencedlock/web-controller '{.status.owner.grant}' Draining
-  is "the last writer during the drain" "$former" "$(last_writer)"
-  reaches fleet fencedlock/web-controller '{.status.grant.state}' Active
-  is "the drain" full "$(drain_length)"
   until_true "the standby does not write" last_writer_is_not "$former"
+  reaches fleet fencedlock/web-controller '{.status.grant.state}' Active
+  is "the drain" early "$(drain_length)"
 
   inside kill -CONT "$pid"
   reaches fleet "pod/$former" '{.status.containerStatuses[0].lastState.terminated.exitCode}' 1
@@ -80,6 +78,21 @@ test_fleet_stall() {
   reaches fleet fencedlock/web-controller '{.status.verdict}' Enforced
   if write_without_pod; then fail "the account can write without a pod"; fi
   grep -q 'has no active grant' "$work/refused" || fail "unexpected refusal: $(cat "$work/refused")"
+}
+
+test_fleet_former_pod() {
+  local leader pid
+  step "The new leader stalls too. The former leader's pod takes over, and writes only after a full drain"
+  leader=$(last_writer)
+  pid=$(process_of "$leader")
+  inside kill -STOP "$pid"
+  until_true "the status does not say why the drain continues" waits_for_former_pod
+  is "the last writer during the drain" "$leader" "$(last_writer)"
+  reaches fleet fencedlock/web-controller '{.status.grant.state}' Active
+  is "the drain" full "$(drain_length)"
+  until_true "the former leader's pod does not write" last_writer_is_not "$leader"
+
+  inside kill -CONT "$pid"
   scale_fleet 0
 }
 
