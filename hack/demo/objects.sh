@@ -50,10 +50,10 @@ objects() {
   until_last web-0 read
   kill -STOP "$first"
   controller web-1
-  await web-controller '{.status.owner.grant}' Draining
-  note "A request of web-0 could still be inside the API server, so the operator drains for 35 seconds before it admits web-1."
-  note "A normal rollout skips this wait, because the old pod shuts down in order. A crash does not."
   until_logged web-1 wrote
+  note "The operator first shut out web-0. It admitted web-1 once the API server had finished every earlier write."
+  await web-controller '{.status.grant.epoch}' 2
+  await web-controller '{.status.grant.state}' Active
   await web-controller '{.status.verdict}' Enforced
   show get fencedlock web-controller
   show get writeboundary api-writes
