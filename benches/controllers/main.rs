@@ -23,7 +23,7 @@ use fencedlock_core::api::Verdict;
 use fencedlock_lab::{
     bench::{
         results::{Goal, Results, quantile},
-        size::{is_tiny, sized},
+        size::sized,
     },
     lease::acquired_at,
     service_account::{ACCOUNT, Fixture, LOCK, Replica},
@@ -37,7 +37,8 @@ use fencedlock_testkit::{
 use serde_json::json;
 
 const ACCOUNTS: usize = 100;
-const ROLLOUTS: i32 = 9;
+/// The number of rollouts, and of stalls.
+const TAKEOVERS: usize = 9;
 /// Each round measures `WRITES` writes per client with the policies, and as many without them.
 const ROUNDS: usize = 11;
 const WRITES: usize = 200;
@@ -115,32 +116,34 @@ async fn take_lease(fixture: &Fixture, pod: &Replica, term: i32) {
         .await;
 }
 
-/// Seconds from the start of `trigger` to the pod's first stored write.
-async fn time_to_first_write(
-    fixture: &Fixture,
-    pod: &Replica,
-    trigger: impl Future<Output = ()>,
-) -> f64 {
+/// Gives the Lease to `successor`. Returns the seconds from before that update to its first stored write.
+async fn take_over(fixture: &Fixture, successor: &Replica, term: i32) -> f64 {
     assert!(
-        !fixture.write(pod).await,
+        !fixture.write(successor).await,
         "{} is already admitted",
-        pod.name
+        successor.name
     );
     let started = Instant::now();
-    trigger.await;
+    take_lease(fixture, successor, term).await;
     // The backoff of `eventually` would distort the measurement.
-    while !fixture.write(pod).await {
+    while !fixture.write(successor).await {
         assert!(
             started.elapsed() < TIMEOUT,
             "{} is never admitted",
-            pod.name
+            successor.name
         );
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
-    started.elapsed().as_secs_f64()
+    let seconds = started.elapsed().as_secs_f64();
+
+    fixture
+        .lab
+        .until_active(LOCK, term as u64 + 1, &successor.name)
+        .await;
+    seconds
 }
 
-/// Runs an operator with its default drain time, and returns the last owner.
+/// Runs an operator through the rollouts and stalls, and returns the last owner.
 async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica {
     let lab = &fixture.lab;
     let client = fixture.operator_pod.client.clone();
@@ -149,11 +152,6 @@ async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica 
         ..Settings::default()
     };
     let backends = BuiltInBackends::new(client.clone());
-    let backends = if is_tiny() {
-        backends.with_drain(Duration::from_secs(3))
-    } else {
-        backends
-    };
     let operator = lab.operator_with_settings(client, settings, Arc::new(backends));
     let mut owner = fixture.pod("replica-0").await;
     take_lease(fixture, &owner, 0).await;
@@ -163,57 +161,39 @@ async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica 
     })
     .await;
 
+    let mut terms = 1..;
     let mut rollouts = Vec::new();
-    for term in 1..=sized(ROLLOUTS, 1) {
+    for term in terms.by_ref().take(sized(TAKEOVERS, 1)) {
         let successor = fixture.pod(&format!("replica-{term}")).await;
-        let last_write = fixture.renew_before_exit().await;
-        take_lease(fixture, &successor, term).await;
-        lab.until_condition(LOCK, "EpochActive", "False", "Draining")
-            .await;
-        rollouts.push(
-            time_to_first_write(
-                fixture,
-                &successor,
-                fixture.delete_and_exit(&owner, last_write),
-            )
-            .await,
-        );
-        lab.until_active(LOCK, term as u64 + 1, &successor.name)
-            .await;
+        lab.lease(LOCK).release().await;
+        fixture.force_delete(&owner).await;
+        rollouts.push(take_over(fixture, &successor, term).await);
         owner = successor;
     }
-    results.add(
-        "account_rollout_first_write_p50_s",
-        quantile(&mut rollouts, 0.5),
-        "s",
-        Goal::None,
-    );
-    results.add(
-        "account_rollout_first_write_max_s",
-        quantile(&mut rollouts, 1.0),
-        "s",
-        Goal::AtMost(2.0),
-    );
+    add_first_writes(results, "rollout", rollouts, 0.5);
 
-    let successor = fixture.pod("after-stall").await;
-    let stall = time_to_first_write(
-        fixture,
-        &successor,
-        take_lease(fixture, &successor, sized(ROLLOUTS, 1) + 1),
-    )
-    .await;
-    assert!(
-        !fixture.write(&owner).await,
-        "the stalled leader is still admitted"
-    );
-    results.add(
-        "account_stall_first_write_s",
-        stall,
-        "s",
-        Goal::AtMost(40.0),
-    );
+    // The operator cannot tell a crash from a stall: the pod remains, and its Lease is not released.
+    let mut stalls = Vec::new();
+    for term in terms.by_ref().take(sized(TAKEOVERS, 1)) {
+        let successor = fixture.pod(&format!("replica-{term}")).await;
+        stalls.push(take_over(fixture, &successor, term).await);
+        assert!(
+            !fixture.write(&owner).await,
+            "the stalled leader is still admitted"
+        );
+        owner = successor;
+    }
+    add_first_writes(results, "stall", stalls, 1.0);
+
     operator.stop().await;
-    successor
+    owner
+}
+
+fn add_first_writes(results: &mut Results, cause: &str, mut seconds: Vec<f64>, goal: f64) {
+    let name = |statistic| format!("account_{cause}_first_write_{statistic}_s");
+    results.add_samples(&name("p50"), &seconds, "s", Goal::AtMost(goal));
+    let slowest = quantile(&mut seconds, 1.0);
+    results.add(&name("max"), slowest, "s", Goal::AtMost(2.0));
 }
 
 /// The median latency of each client's merge patches to its ConfigMap, in milliseconds. They take turns, so
