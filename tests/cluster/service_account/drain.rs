@@ -7,7 +7,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use fencedlock_kubernetes::objects::ApiServers;
 use fencedlock_lab::{
     requests::{JSON, Requester},
-    service_account::{BOUNDARY, ENDLESS, Fixture, Replica, activate},
+    service_account::{ACCOUNT, BOUNDARY, ENDLESS, Fixture, Replica, activate},
 };
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_store::{Activation, Backend, Backends, ExamineRequest, Handover, Owner};
@@ -478,6 +478,28 @@ fn has_slow_write(data: &[u8]) -> bool {
     String::from_utf8_lossy(data).contains(SLOW)
 }
 
+/// The pod at another API server. Its client does not repeat a request that has timed out.
+async fn without_retries(fixture: &Fixture, pod: Replica, port: u16) -> Replica {
+    let lab = &fixture.lab;
+    let server = format!("https://127.0.0.1:{port}");
+    let binding = Some((pod.name.as_str(), pod.uid.as_str()));
+
+    let mut config = Requester::config(
+        lab.plane,
+        Some(&server),
+        &lab.admin,
+        &lab.namespace,
+        ACCOUNT,
+        binding,
+    )
+    .await;
+    config.default_retry = false;
+    Replica {
+        client: Client::try_from(config).unwrap(),
+        ..pod
+    }
+}
+
 /// The twins ask only the first server. One test has all races, because an API server is expensive to start.
 #[tokio::test]
 async fn a_write_at_a_second_server_is_awaited_even_if_it_was_cancelled_on_its_way_to_etcd() {
@@ -497,7 +519,7 @@ async fn a_write_at_a_second_server_is_awaited_even_if_it_was_cancelled_on_its_w
     let asks_both = backend_at(&fixture, &[("first", first), ("second", &second)]).await;
     let asks_first = backend_at(&fixture, &[("first", first)]).await;
 
-    let mut former = former.at(plane, server.port).await;
+    let mut former = without_retries(&fixture, former, server.port).await;
     let races = [
         ("", false),
         ("", true),
@@ -545,6 +567,6 @@ async fn a_write_at_a_second_server_is_awaited_even_if_it_was_cancelled_on_its_w
         })
         .await;
         assert_eq!(stored > successors, is_twin, "{query}");
-        former = next.at(plane, server.port).await;
+        former = without_retries(&fixture, next, server.port).await;
     }
 }
