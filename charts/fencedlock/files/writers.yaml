@@ -77,7 +77,7 @@ spec:
     reason: Forbidden
     messageExpression: >-
       ${refusal}
-  # Only such a Role lists former owners, so a write fails one validation, and is counted once.
+  # A former owner is refused in any case.
   - expression: >-
       !${fence}.name('former:' + ${pod}).check('fence').allowed() || !${active}
     reason: Forbidden
