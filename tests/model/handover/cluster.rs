@@ -10,19 +10,19 @@
 //!   beyond a timer that was started after that end.
 
 /// A set of pods, one bit each. It may also hold [`ENDED_PROCESS`].
-pub type Pods = u8;
-pub const NO_POD: Pods = 0;
-pub const A: Pods = 1;
-pub const B: Pods = 2;
-pub const C: Pods = 4;
+pub(super) type Pods = u8;
+pub(super) const NO_POD: Pods = 0;
+pub(super) const A: Pods = 1;
+pub(super) const B: Pods = 2;
+pub(super) const C: Pods = 4;
 /// A replica that never owns the lock.
 const STANDBY: Pods = 8;
-pub const ALL_PODS: Pods = A | B | C | STANDBY;
+pub(super) const ALL_PODS: Pods = A | B | C | STANDBY;
 /// Not a pod: the process that a [`Restart`] has ended. A server cannot tell it from its pod.
-pub const ENDED_PROCESS: Pods = 16;
+pub(super) const ENDED_PROCESS: Pods = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Drain {
+pub(super) struct Drain {
     pub id: usize,
     /// Whether only the timer can end it.
     pub is_full: bool,
@@ -30,7 +30,7 @@ pub struct Drain {
 
 /// One revision of the Role. The ID of a wait is the revision that began it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Role {
+pub(super) struct Role {
     pub epoch: usize,
     pub pod: Pods,
     /// The pods of all earlier epochs that the Role has recorded.
@@ -42,7 +42,7 @@ pub struct Role {
 }
 
 impl Role {
-    pub fn admitted(self) -> Pods {
+    pub(super) fn admitted(self) -> Pods {
         match (self.enforces, self.drain) {
             (false, _) => ALL_PODS,
             (true, None) => self.pod,
@@ -53,7 +53,7 @@ impl Role {
 
 /// What a server answers when it is asked for its running requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum List {
+pub(super) enum List {
     Complete,
     /// It omits every request, including the reader's own.
     Empty,
@@ -61,7 +61,7 @@ pub enum List {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Server {
+pub(super) struct Server {
     /// The revision of the Role that it enforces.
     pub revision: usize,
     pub list: List,
@@ -72,7 +72,7 @@ pub struct Server {
 
 impl Server {
     /// Lets the running writes leave the list.
-    pub fn cancel_writes(&mut self) {
+    pub(super) fn cancel_writes(&mut self) {
         self.cancelled |= self.running;
         self.running = NO_POD;
     }
@@ -80,7 +80,7 @@ impl Server {
 
 /// The replacement of a pod's process. The new one is admitted whenever the pod is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Restart {
+pub(super) struct Restart {
     pub pod: Pods,
     /// The pod's last epoch before the restart.
     pub epoch: usize,
@@ -90,7 +90,7 @@ pub struct Restart {
 
 /// The full time of a drain, on one operator's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Timer {
+pub(super) struct Timer {
     /// The writers that a server has admitted since the start. Only their writes can outlast the timer.
     pub admitted_since: Pods,
     pub began_after_restart: bool,
@@ -98,7 +98,7 @@ pub struct Timer {
 
 impl Timer {
     /// Attributes the writes that `pod` has begun so far to its ended process.
-    pub fn note_restart(&mut self, pod: Pods) {
+    pub(super) fn note_restart(&mut self, pod: Pods) {
         orphan(&mut self.admitted_since, pod);
     }
 }
@@ -110,7 +110,7 @@ fn orphan(writers: &mut Pods, pod: Pods) {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Cluster {
+pub(super) struct Cluster {
     pub revisions: Vec<Role>,
     pub servers: [Server; 2],
     pub restart: Option<Restart>,
@@ -118,7 +118,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// A cluster whose servers admit only `pod`.
-    pub fn new(pod: Pods, lists: [List; 2]) -> Self {
+    pub(super) fn new(pod: Pods, lists: [List; 2]) -> Self {
         Self {
             revisions: vec![Role {
                 epoch: 0,
@@ -138,22 +138,22 @@ impl Cluster {
         }
     }
 
-    pub fn revision(&self) -> usize {
+    pub(super) fn revision(&self) -> usize {
         self.revisions.len() - 1
     }
 
-    pub fn role(&self) -> Role {
+    pub(super) fn role(&self) -> Role {
         self.revisions[self.revision()]
     }
 
     /// The writers with a write that etcd can still store.
-    pub fn in_flight(&self) -> Pods {
+    pub(super) fn in_flight(&self) -> Pods {
         let [first, second] = self.servers;
         first.running | first.cancelled | second.running | second.cancelled
     }
 
     /// Starts a write of everything that a server admits, and returns those writers.
-    pub fn start_writes(&mut self) -> Pods {
+    pub(super) fn start_writes(&mut self) -> Pods {
         let mut writers = NO_POD;
         for server in &mut self.servers {
             let mut admitted = self.revisions[server.revision].admitted();
@@ -172,7 +172,7 @@ impl Cluster {
     }
 
     /// Replaces the process of `pod`. No server notices, so its writes continue.
-    pub fn restart(&mut self, pod: Pods, epoch: usize) {
+    pub(super) fn restart(&mut self, pod: Pods, epoch: usize) {
         for server in &mut self.servers {
             orphan(&mut server.running, pod);
             orphan(&mut server.cancelled, pod);
@@ -184,7 +184,7 @@ impl Cluster {
         });
     }
 
-    pub fn start_timer(&self) -> Timer {
+    pub(super) fn start_timer(&self) -> Timer {
         Timer {
             admitted_since: NO_POD,
             began_after_restart: self.restart.is_some(),
@@ -192,7 +192,7 @@ impl Cluster {
     }
 
     /// Lets the rest of a timer's time pass.
-    pub fn expire(&mut self, timer: Timer) {
+    pub(super) fn expire(&mut self, timer: Timer) {
         for server in &mut self.servers {
             server.running &= timer.admitted_since;
             server.cancelled &= timer.admitted_since;

@@ -7,7 +7,7 @@ use super::cluster::{Cluster, Drain, List, NO_POD, Pods, Role, Timer};
 
 /// A rule of the protocol that is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Defect {
+pub(super) enum Defect {
     NoEpochComparison,
     NoCompareAndSwap,
     NoDrain,
@@ -61,7 +61,7 @@ pub enum Defect {
 
 /// The bounds of one check.
 #[derive(Clone, Copy, Debug)]
-pub struct Scenario {
+pub(super) struct Scenario {
     /// The pod of each epoch, or none for a vacancy. The first grant is already active and proven.
     pub owners: &'static [Pods],
     pub lists: [List; 2],
@@ -81,7 +81,7 @@ pub struct Scenario {
 
 /// What an operator waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub(super) enum Purpose {
     /// The former owners' writes, while the fence is closed.
     Drain,
     /// The writes of unknown pods, while the owner is admitted.
@@ -114,7 +114,7 @@ struct Operator {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct State {
+pub(super) struct State {
     pub cluster: Cluster,
     /// The newest epoch, as an index into [`Scenario::owners`].
     pub issued: usize,
@@ -129,7 +129,7 @@ pub struct State {
 
 /// A step of a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub(super) enum Step {
     Confirms,
     /// Notes the writes in a server's list, and reads it again until those have left.
     AwaitsList(usize),
@@ -141,7 +141,7 @@ pub enum Step {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
+pub(super) enum Action {
     EpochIsIssued,
     ProcessIsReplaced,
     /// The full time of a drain has passed since then.
@@ -165,7 +165,7 @@ pub enum Action {
     Restarts(usize),
 }
 
-pub struct Handover {
+pub(super) struct Handover {
     pub scenario: Scenario,
     pub defect: Option<Defect>,
 }
@@ -184,7 +184,7 @@ impl Purpose {
 }
 
 impl State {
-    pub fn new(scenario: Scenario) -> Self {
+    pub(super) fn new(scenario: Scenario) -> Self {
         Self {
             cluster: Cluster::new(scenario.owners[0], scenario.lists),
             issued: 0,
@@ -237,7 +237,7 @@ impl Handover {
     }
 
     /// Lists the actions that may be possible. [`Self::apply`] decides.
-    pub fn candidates(&self, state: &State, actions: &mut Vec<Action>) {
+    pub(super) fn candidates(&self, state: &State, actions: &mut Vec<Action>) {
         let role = state.cluster.role();
         actions.extend([Action::RecordsActive, Action::ReportsContract]);
         if state.issued + 1 < self.scenario.owners.len() {
@@ -323,7 +323,7 @@ impl Handover {
         }
     }
 
-    pub fn apply(&self, last: &State, action: Action) -> Option<State> {
+    pub(super) fn apply(&self, last: &State, action: Action) -> Option<State> {
         let mut state = last.clone();
         match action {
             Action::EpochIsIssued => state.issued += 1,
