@@ -193,4 +193,6 @@ def combine(fenced: type, existing: type) -> Any:  # noqa: ANN401
 
     # An object can change its class only if the first base has its layout, which may include a `__dict__`.
     layout = type(existing.__name__, (existing,), {"__slots__": ()})
-    return type(existing.__name__, (layout, fenced, existing), {"__slots__": ()})
+    # Unless the mixins of `fenced` are named too, the application's methods would hide theirs.
+    fenced_classes = [base for base in fenced.__mro__ if base not in existing.__mro__]
+    return type(existing.__name__, (layout, *fenced_classes, existing), {"__slots__": ()})
