@@ -629,7 +629,7 @@ async fn a_deletion_warns_and_is_never_blocked() {
         "validatingadmissionpolicy/{}-advise-boundary-deletion",
         lab.namespace
     );
-    let broken = json!([{"op": "replace", "path": "/spec/variables/1/expression", "value": "oldObject.spec.missing == 1"}]);
+    let broken = json!([{"op": "replace", "path": "/spec/validations/0/expression", "value": "oldObject.spec.missing == 1"}]);
     kubectl(
         &lab,
         &["patch", &policy, "--type=json", "-p", &broken.to_string()],

@@ -55,7 +55,7 @@ async fn a_starting_lagging_or_stopped_server_never_admits_a_second_writer_unnot
     let plane = fixture.lab.plane;
     let (former, owner) = fixture.after_takeover(json!({})).await;
     let (unguarded, _) = without_sentinel.after_takeover(json!({})).await;
-    without_sentinel.install_defect(r"variables\.loaded", "true");
+    without_sentinel.install_defect(r"authorizer\.serviceAccount\('kube-system'", "true || $0");
     // The pods' own permission must not depend on Roles.
     plane.kubectl(
         &[
