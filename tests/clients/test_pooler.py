@@ -124,6 +124,8 @@ def test_an_end_that_gets_no_connection_lets_the_transaction_commit(access: str,
 @pytest.mark.everywhere
 def test_a_hold_outside_a_transaction_waits_for_a_connection(open_pooled: Open, pooler: int, run: Run) -> None:
     worker = open_pooled()
+    # HikariCP 4 gives its first connection only one second to answer.
+    worker.ok("query", "select 'connected'")
     with client_of(pooler) as bystander, bystander.transaction():
         worker.send("hold", "redis", REPORT, run.key)
         eventually("the hold to wait", lambda: longest_wait(pooler) >= LONG_SECONDS)
