@@ -188,8 +188,8 @@ async fn a_former_owner_is_refused_every_kind_of_write_even_as_cluster_admin() {
         ),
         (r"\*/\*", "*", eviction),
         (
-            r"(?s)!authorizer\.serviceAccount.*?\.group",
-            "!authorizer.group",
+            r"authorizer\.serviceAccount\('[^']*', 'fencedlock-writer\.'.*?\.group",
+            "authorizer.group",
             deletion,
         ),
     ] {
@@ -354,7 +354,7 @@ async fn the_operator_cannot_stop_an_account_that_is_not_enrolled() {
 
     // Defect: the policy matches all accounts of the namespace.
     fixture.install_defect(
-        r"\) in \[.*\]",
+        r"\)\s+in \[[^\]]*\]",
         &format!(").startsWith('system:serviceaccount:{namespace}:')"),
     );
     eventually("the defect to stop the account", async || {
