@@ -131,7 +131,8 @@ async fn deleting_the_boundary_opens_the_guard_and_keeps_the_epoch() {
     for is_operator_down in [false, true] {
         let fixture = Fixture::new().await;
         let lab = &fixture.lab;
-        let (mut operator, first) = enforce(&fixture, json!({}), ENDLESS).await;
+        let (mut operator, first) =
+            enforce(&fixture, json!({"inFlight": "FullDrain"}), ENDLESS).await;
         let second = elect(&fixture, "second", 2).await;
         lab.until_condition(LOCK, "EpochActive", "False", "Draining")
             .await;
