@@ -16,15 +16,15 @@ const LAST_OWNER_WRITES: &str = "the last owner writes under the contract after 
 
 /// The writers with a write in flight that have neither the active grant nor a later term.
 fn stale_writers(scenario: Scenario, state: &State) -> Pods {
-    let mut stale = state.cluster.in_flight();
+    let mut writers = state.cluster.in_flight();
     if let Some(restart) = state.cluster.restart
         && restart.epoch >= state.active
     {
-        stale &= !ENDED_PROCESS;
+        writers &= !ENDED_PROCESS;
     }
     scenario.owners[state.active..=state.issued]
         .iter()
-        .fold(stale, |stale, owner| stale & !owner)
+        .fold(writers, |writers, owner| writers & !owner)
 }
 
 impl Model for Handover {
