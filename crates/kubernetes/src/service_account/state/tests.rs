@@ -82,7 +82,7 @@ fn the_drain_waits_for_the_next_pod_only_if_that_was_an_owner_before() {
         ("-.b", false),
         ("ab", false),
         ("a", true),
-        ("ba", true),
+        ("ca", true),
         ("b.a", true),
         ("-.a", true),
         ("b.ca", true),
