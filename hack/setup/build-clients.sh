@@ -2,7 +2,7 @@
 # Makes .cache/clients: the clients of other languages that the tests run, at the versions of hack/clients/*. What is already made costs
 # milliseconds. hack/setup/deps.sh provides the system packages.
 #
-# usage: hack/setup/build-clients.sh [python|java|go|lock-services|redis|drivers|[java-]migrations|java8|spring-boot{3,4}|lint|site|libraries|{python,java,go,node}-library|node-{frameworks,extra,prisma}]…      default: python java lock-services redis
+# usage: hack/setup/build-clients.sh [python|java|go|lock-services|redis|drivers|[java-]migrations|java-older|spring-boot{3,4}|lint|site|libraries|{python,java,go,node}-library|node-{frameworks,extra,prisma}]…      default: python java lock-services redis
 # With CLIENTS_RELEASE=COMMIT, each library is built from that release's sources, and is named NAME-COMMIT.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -226,7 +226,7 @@ for name in "$@"; do
     python-library) provide "$name$release" "$python_library" build_python_library ;;
     java-library) provide "$name$release" "$java_library" build_java_library ;;
     spring-boot[34]) provide_jars "$name" hack/clients/spring "-P${name#spring-}" dependency:copy-dependencies@{example,all} ;;
-    java8) provide_jars "$name" hack/clients/java8 dependency:copy-dependencies -DoutputDirectory=lib ;;
+    java-older) provide_jars "$name" hack/clients/java-older dependency:copy-dependencies -DoutputDirectory=lib ;;
     go-library) provide "$name$release" "$go_library" build_go_library ;;
     node-library) provide "$name$release" "$node_library" build_node_library ;;
     node-frameworks) provide_npm "$name" tests/clients/workers/node ;;

@@ -4,7 +4,7 @@ import functools
 from pathlib import Path
 
 from libraries import JAVA, WORKERS, Language, Libraries, build, packaged
-from servers import CLIENTS, ROOT, run
+from servers import CLIENTS, run
 
 JAVAC = ("javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none")
 
@@ -24,7 +24,7 @@ def join(*entries: object) -> str:
 
 
 def plain_sources() -> list[Path]:
-    """The worker and the cases that need neither Spring Boot nor a later Java than 8."""
+    """The worker and the cases that do not need Spring Boot."""
     return [source for source in (WORKERS / "java").glob("*.java") if source.stem not in ("SpringWorker", "JtaCases", "StarterCases")]
 
 
@@ -36,24 +36,7 @@ def spring_worker(version: int, libraries: Libraries) -> tuple[object, ...]:
     return *JAVA, "-Dliquibase.analytics.enabled=false", "-cp", join(classes, jars), "SpringWorker"
 
 
-def old_worker(version: int, libraries: Libraries) -> tuple[object, ...]:
-    build("java8")
-    classes, jars = libraries.directory / f"java{version}", join(libraries.jar, CLIENTS / "java8/lib/*")
-    prefix = run("bash", "-c", f". hack/lib.sh && conda_prefix openjdk={version}", cwd=ROOT).strip()
-    classes.mkdir()
-    run(f"{prefix}/bin/javac", *JAVAC[1:], "-encoding", "UTF-8", "-cp", jars, "-d", classes, *plain_sources())
-    # Java 8 reads the environment in this encoding.
-    return f"{prefix}/bin/java", *JAVA[1:], "-Dfile.encoding=UTF-8", "-cp", join(classes, jars), "Worker"
-
-
 def spring_boot(version: int, is_slow: bool) -> Language:
     name = f"boot{version}"
     command = functools.partial(spring_worker, version)
     return Language(command, postgres=(name,), embedded=(f"{name}-h2",), with_copy=(name,), can_attach=True, is_main=False, is_slow=is_slow)
-
-
-def old_java(version: int) -> Language:
-    name = f"jdk{version}"
-    command = functools.partial(old_worker, version)
-    mysql, embedded = (f"{name}-mariadb",), (f"{name}-h2",)
-    return Language(command, postgres=(name,), mysql=mysql, embedded=embedded, with_copy=(name,), can_attach=True, is_main=False, is_slow=True)

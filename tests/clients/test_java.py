@@ -101,6 +101,6 @@ def test_jta(run_case: Callable[..., None], worker_port: Callable[[str], int], c
 @pytest.mark.slow
 @pytest.mark.parametrize("guard", EVERY_GUARD)
 @pytest.mark.parametrize("case", cases("TransactionCases", "JdbcCases", "LockCases"))
-@pytest.mark.parametrize("access", ["jdk8"])
-def test_java_8(run_case: Callable[..., None], case: str) -> None:
+@pytest.mark.parametrize("access", ["jdbc-older"])
+def test_older_libraries(run_case: Callable[..., None], case: str) -> None:
     run_case(case)

@@ -1,11 +1,11 @@
-"""The adapters for ShedLock 4 and Redisson 3 on Java 8 and 11. The shared scenarios cover the rest of the library there."""
+"""The adapters for ShedLock 4 and Redisson 3. The shared scenarios cover the rest of the library with these versions."""
 
 import pytest
 import test_drivers
 import test_locks
 from session import Run, Session
 
-pytestmark = [pytest.mark.slow, pytest.mark.parametrize("access", ["jdk8", "jdk11"])]
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("access", ["jdbc-older"])]
 
 
 @pytest.mark.parametrize("lock", ["shedlock", "redis"])

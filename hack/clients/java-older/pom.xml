@@ -2,10 +2,10 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.fencedlock</groupId>
-  <artifactId>java8-tests</artifactId>
+  <artifactId>older-library-tests</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
-  <description>The classes that the Java library is tested with on Java 8 and 11. Nothing is built by Maven.</description>
+  <description>The older versions of locks, pools and drivers that the Java library is tested with. Nothing is built by Maven.</description>
   <dependencies>
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
@@ -16,11 +16,6 @@
       <groupId>com.zaxxer</groupId>
       <artifactId>HikariCP</artifactId>
       <version>4.0.3</version>
-    </dependency>
-    <dependency>
-      <groupId>com.h2database</groupId>
-      <artifactId>h2</artifactId>
-      <version>2.2.224</version>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
@@ -45,19 +40,19 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-jdk14</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
   <build>
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
       </plugin>
     </plugins>
   </build>
