@@ -31,7 +31,7 @@ class Language:
     """A worker and its integrations. Their names are unique among all workers, and are the ACCESS of the command `open`."""
 
     # Builds the worker, and returns the command that starts it. It is called at most once.
-    command: Callable[["Libraries"], tuple[object, ...]]
+    command: Callable[[Libraries], tuple[object, ...]]
     # The first integration of each server runs every scenario. The others run those marked `core` or `everywhere`, and the rest with CLIENTS_ALL.
     postgres: tuple[str, ...] = ()
     mysql: tuple[str, ...] = ()

@@ -11,18 +11,17 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import psycopg
 import pymysql
 
-T = TypeVar("T")
 ROOT = Path(__file__).resolve().parents[2]
 CLIENTS = ROOT / ".cache/clients"
 TIMEOUT = 120
 
 
-def eventually(what: str, condition: Callable[[], T]) -> T:
+def eventually[T](what: str, condition: Callable[[], T]) -> T:
     deadline, pause = time.monotonic() + TIMEOUT, 0.001
     while not (result := condition()):
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
