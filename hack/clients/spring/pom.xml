@@ -55,8 +55,7 @@
     <dependency>
       <groupId>org.liquibase</groupId>
       <artifactId>liquibase-core</artifactId>
-      <!-- The last version with an open-source licence. -->
-      <version>4.33.0</version>
+      <version>${liquibase.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -78,13 +77,13 @@
     <dependency>
       <groupId>io.agroal</groupId>
       <artifactId>agroal-narayana</artifactId>
-      <version>2.8</version>
+      <version>3.2.1</version>
       <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>io.agroal</groupId>
       <artifactId>agroal-pool</artifactId>
-      <version>2.8</version>
+      <version>3.2.1</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -108,9 +107,10 @@
     <profile>
       <id>boot4</id>
       <properties>
-        <boot.version>4.2.0</boot.version>
-        <redisson.version>4.8.0</redisson.version>
-        <shedlock.version>7.10.1</shedlock.version>
+        <boot.version>4.2.1</boot.version>
+        <liquibase.version>5.0.5</liquibase.version>
+        <redisson.version>4.9.0</redisson.version>
+        <shedlock.version>7.12.0</shedlock.version>
       </properties>
       <dependencies>
         <dependency>
@@ -139,6 +139,7 @@
       <id>boot3</id>
       <properties>
         <boot.version>3.5.16</boot.version>
+        <liquibase.version>4.33.0</liquibase.version>
         <redisson.version>3.52.0</redisson.version>
         <shedlock.version>6.10.0</shedlock.version>
       </properties>
@@ -170,7 +171,7 @@
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <id>example</id>
