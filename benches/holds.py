@@ -63,7 +63,7 @@ class Server:
     # A `Run` of tests/clients/session.py.
     run: Any
     # Opens the connections of all sides through a port.
-    connect: Callable[[ExitStack, int], "Database"]
+    connect: Callable[[ExitStack, int], Database]
 
 
 @dataclass(frozen=True)

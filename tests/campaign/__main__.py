@@ -1,7 +1,5 @@
 """python -m campaign run --seed N --steps M   |   check HISTORY   |   figures HISTORY..."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import signal

@@ -1,7 +1,5 @@
 """A real Prometheus that scrapes the operators, and evaluates the chart's alerts."""
 
-from __future__ import annotations
-
 import json
 import os
 import threading

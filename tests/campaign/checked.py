@@ -1,7 +1,5 @@
 """The locks with checked transactions: one in PostgreSQL and one in MariaDB. Their table has no trigger, and the operator has no privilege on it."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any
 

@@ -3,8 +3,6 @@
 After each take, a worker counts the rows that former owners have committed for its report. The checker compares that with the table at the end.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import random

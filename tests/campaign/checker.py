@@ -24,8 +24,6 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
 - How long an owner was kept out is measured by one process, with its monotonic clock, from the moment when it had ended every fault.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from bisect import bisect_left, bisect_right

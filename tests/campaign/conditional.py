@@ -1,7 +1,5 @@
 """The lock whose only guard is the application's own UPDATE: docs/conditional-update.md."""
 
-from __future__ import annotations
-
 from campaign.kube import Object
 from campaign.schedule import CONDITIONAL_LOCK
 

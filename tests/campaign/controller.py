@@ -1,7 +1,5 @@
 """Runs the replicas behind the ServiceAccount boundary, in place of a Deployment and a kubelet."""
 
-from __future__ import annotations
-
 import json
 import signal
 import uuid

@@ -1,7 +1,5 @@
 """The operator's logins to PostgreSQL, Redis and MariaDB, and their rotation: docs/secrets.md."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """PostgreSQL, as a pair: a primary, and a standby without which no commit is acknowledged."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

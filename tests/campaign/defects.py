@@ -4,8 +4,6 @@ Those of the product are put into a copy of the program: the SQL that it install
 in its guard, with all its hashes.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from campaign.schedule import CHECKED_POSTGRES_LOCK, CONDITIONAL_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK

@@ -1,7 +1,5 @@
 """A disk that can be full, and backups of a server's files."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """A logical backup, and its load in place by the server's own client."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from collections.abc import Callable

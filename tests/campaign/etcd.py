@@ -1,7 +1,5 @@
 """A client of etcd's JSON gateway."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """What happens to the world."""
 
-from __future__ import annotations
-
 import math
 import signal
 import threading

@@ -3,8 +3,6 @@
 Each line is one write(2) to a file that was opened for appending, so lines of several processes never mix, and one that was killed loses nothing that it had said.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

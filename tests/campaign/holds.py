@@ -1,7 +1,5 @@
 """Holds that the harness itself begins on a lock per key, right after its server has returned. Nothing may disturb them."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The keyed lock: a Redis lock per report, with epochs from the database, on a table that a web tier writes too."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

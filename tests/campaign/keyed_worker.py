@@ -3,8 +3,6 @@
 Every take and every write of a worker adds an entry to `report_log`, as the last statement of its transaction. The checker reads that log.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import sys

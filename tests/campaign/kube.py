@@ -1,7 +1,5 @@
 """As much of a client of the API server as the campaign needs. It knows nothing of fencedlock."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Operations at a receiver that refuses nobody, each written down before it is made: docs/operation-ledger.md."""
 
-from __future__ import annotations
-
 import json
 
 import psycopg

@@ -1,7 +1,5 @@
 """Requests that outlive their leader: the API server is still working on one, or a proxy has not delivered it yet."""
 
-from __future__ import annotations
-
 import base64
 import json
 import signal

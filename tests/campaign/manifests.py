@@ -1,7 +1,5 @@
 """What is declared: locks, their boundaries, and the rights of those who take part."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from campaign import conditional, ordered, web

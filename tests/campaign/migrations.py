@@ -1,7 +1,5 @@
 """Migrations of guarded PostgreSQL tables, as docs/postgres.md describes them."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

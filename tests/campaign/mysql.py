@@ -1,7 +1,5 @@
 """The lock with a MySQL boundary: its MariaDB server, its tables, which a web tier shares, and their migrations."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Writes down every status that the operator gives, and, when a grant became active, how far each boundary had come."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter, defaultdict

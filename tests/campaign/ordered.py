@@ -1,7 +1,5 @@
 """The lock with an external ordered coordinator: a key in etcd, whose owners take the fence of a table that a web tier writes too."""
 
-from __future__ import annotations
-
 from campaign import etcd
 from campaign.kube import Object
 from campaign.schedule import ORDERED_LOCK

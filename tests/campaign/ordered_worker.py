@@ -3,8 +3,6 @@
 SIGUSR1 makes it revoke the etcd lease of a live owner, as if that had expired.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

@@ -1,7 +1,5 @@
 """PostgreSQL under real Patroni: one to three members, whose standbys are all synchronous."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

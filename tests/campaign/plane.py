@@ -1,7 +1,5 @@
 """The control plane: etcd and an API server."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Connections to PostgreSQL for the clients whose network the campaign cuts."""
 
-from __future__ import annotations
-
 import psycopg
 from psycopg.conninfo import make_conninfo
 

@@ -1,7 +1,5 @@
 """Processes of the world. Each is killed by the kernel when the campaign ends, however it ends."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

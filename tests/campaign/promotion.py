@@ -3,8 +3,6 @@
 An activation over such a connection succeeds and fences nothing, so the former owner's writes to the new primary reveal it.
 """
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """A Redis server that keeps every write, with the users of docs/redis.md."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

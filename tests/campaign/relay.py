@@ -4,8 +4,6 @@ It hands on what arrives, in both directions. After SIGUSR1 everything takes a w
 SIGURG makes the established connections silently dead, while new ones work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import signal

@@ -4,8 +4,6 @@ Like a client-go controller, it leads at most once and exits shortly after losin
 following the Lease and keep writing, like a leader whose election loop hangs. SIGURG makes it send one slow request.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

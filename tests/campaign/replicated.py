@@ -1,7 +1,5 @@
 """The replicated lock: a lock per key with epochs from MariaDB, whose replica is semi-synchronous with the default timeout."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 from contextlib import closing, suppress

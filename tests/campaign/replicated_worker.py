@@ -3,8 +3,6 @@
 At MySQL's default isolation level such a transaction reads from its first snapshot, so the guard has to refuse its write.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import sys

@@ -1,7 +1,5 @@
 """What a campaign came to, for a person: figures, and each finding with the part of the history that shows it."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

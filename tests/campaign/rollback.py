@@ -3,8 +3,6 @@
 A fault whose name ends with `-unseen` happens while no operator runs. The guard alone must then refuse every earlier claim, and admit the next owner of a key.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress

@@ -1,7 +1,5 @@
 """The operations of an ordinary day. None of them loses a commit, and none is followed by a command of fencedlock."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable

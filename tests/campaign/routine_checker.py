@@ -4,8 +4,6 @@ The rules do not interpret messages. They list the reasons that are true on any 
 Every other reason is false.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from campaign.checker import PATIENCE, Finding

@@ -1,7 +1,5 @@
 """What `fencedlock init` generates, so that a routine run has the settings that its users get."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

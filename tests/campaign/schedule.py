@@ -1,7 +1,5 @@
 """The seeded scheduler: from a seed to faults. It looks at no world, so the same seed gives the same schedule everywhere."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

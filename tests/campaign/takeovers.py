@@ -1,7 +1,5 @@
 """Takeovers of the controller's lock that the operator did not see in time, or whose winner it cannot admit."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Histories written by hand: for each rule one that breaks it, beside the same without the fault, in which nothing may be found."""
 
-from __future__ import annotations
-
 import unittest
 from dataclasses import replace
 from pathlib import Path

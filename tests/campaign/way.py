@@ -1,7 +1,5 @@
 """What can happen to all that one process sends another."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Web tiers: writers that hold no lock, use the same servers as the workers, and must never be refused."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

@@ -5,8 +5,6 @@ anew, while its former self still writes under the former epoch, as a program do
 a candidate does whose clock is wrong. SIGUSR2 makes its next writes last.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

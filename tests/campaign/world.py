@@ -1,7 +1,5 @@
 """The world: a control plane, the servers that receive writes, two operators, and the workers of each lock."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -4,8 +4,6 @@ Every accepted write leaves a number, and the epoch and the owner that it was ma
 number now knows that every higher one took effect afterwards.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import socket

@@ -1,7 +1,5 @@
 """The command line. hack/test/differential.sh provides what it needs."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A control plane with the operator."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

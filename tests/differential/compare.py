@@ -1,7 +1,5 @@
 """What a statement returns, and when two results differ. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from enum import StrEnum

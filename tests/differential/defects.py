@@ -1,7 +1,5 @@
 """Defects that the suite must find in MariaDB: `--defect NAME`. Each one is in the guard or in its set-up, so the real servers show the fault."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from campaign.defects import MYSQL_CLAIM_IS_FRESH, Patches

@@ -1,7 +1,5 @@
 """Plays the histories of one store, and shrinks those that fail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A guard, set up and changed as the manual tells an administrator to."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Histories, and how a seed generates one. Any subsequence of a history is a history too, so that it can be shrunk."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """MariaDB, or the MySQL server that MYSQL_SERVER names, with a plain replica and two filtered ones."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """PostgreSQL, with a streaming standby and a subscriber to the application's tables."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from contextlib import AbstractContextManager, closing, suppress

@@ -1,7 +1,5 @@
 """The documented refusals: the only permitted differences between a guarded and an unguarded database."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

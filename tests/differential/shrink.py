@@ -1,14 +1,9 @@
 """Shrinks a failing history by removing steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def shrink(steps: Sequence[T], failing_part: Callable[[list[T]], list[T] | None], groups: Iterable[Callable[[T], bool]] = ()) -> list[T]:
+def shrink[T](steps: Sequence[T], failing_part: Callable[[list[T]], list[T] | None], groups: Iterable[Callable[[T], bool]] = ()) -> list[T]:
     """Returns a failing history from which no single step can be removed.
 
     `failing_part` runs a history, and returns its steps up to the failure, or None if it passes. Runs are slow, so this first

@@ -1,7 +1,5 @@
 """What the suite needs from a kind of server. One server has both databases, and its replicas copy the guarded one."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager

@@ -1,7 +1,5 @@
 """A worker's side of the SQL protocol. The unguarded database gets none of these statements."""
 
-from __future__ import annotations
-
 import hashlib
 from contextlib import closing
 

@@ -10,13 +10,10 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from . import _sql
 from ._errors import InvalidClaim
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 # Under `fencedlock run`, the whole process is inside the lock.
 _PROCESS_CLAIM = os.environ.get("FENCEDLOCK_CLAIM", "")
@@ -206,7 +203,7 @@ def forwarded(lock: str, text: str | None, *, triggers: bool = False, allow_proc
     raise InvalidClaim(f"the forwarded claim for {lock} is {problem}: reject the request, and make the sender forward one whole claim of that lock{hint}")
 
 
-def bind(function: Callable[P, T], is_retained: bool = False) -> Callable[P, T]:
+def bind[**P, T](function: Callable[P, T], is_retained: bool = False) -> Callable[P, T]:
     """Gives a function the current claims, whichever context calls it."""
     captured = active()
     retained = captured if is_retained else _retained.get()
@@ -219,6 +216,6 @@ def bind(function: Callable[P, T], is_retained: bool = False) -> Callable[P, T]:
     return with_claims
 
 
-def propagate(function: Callable[P, T]) -> Callable[P, T]:
+def propagate[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """Binds the current claims to a function that will run on another thread. Its writes are checked even after the hold has ended cleanly."""
     return bind(function, is_retained=True)

@@ -2,20 +2,18 @@
 
 import asyncio
 from collections.abc import Awaitable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import FencingError
-
-T = TypeVar("T")
 
 _ASYNCHRONOUS = "the database or the lock is asynchronous: use `async with`, `aextend`, `acheck`, `arun`, `ainstall` and `arevoke`"
 
 
-async def resolve(value: T | Awaitable[T]) -> T:
+async def resolve[T](value: T | Awaitable[T]) -> T:
     return await value if isinstance(value, Awaitable) else value
 
 
-def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+def finish[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that must not suspend."""
     try:
         coroutine.send(None)

@@ -5,7 +5,7 @@ import socket
 import uuid
 from collections.abc import Callable, Sequence, Set
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _locks, _migration, _setting, _takes
 from ._callbacks import Attempt, Overtaken
@@ -17,7 +17,6 @@ from ._hold import Hold
 from ._locks import Acquisition, AnyLock, OrderedLock
 from .ledger import Ledger
 
-T = TypeVar("T")
 Key = str | int | uuid.UUID
 Keys = Key | Sequence[Key] | Set[Key]
 
@@ -58,7 +57,7 @@ class Fences:
         guard = self._guard(name)
         return Hold(guard, [""], functools.partial(_takes.acquire_and_present, guard, lock, self._holder), require_check=require_check, is_ordered=True)
 
-    def run(
+    def run[T](
         self,
         name: str,
         key: Keys,

@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Sequence
 from types import TracebackType
-from typing import Any, Self, TypeVar, overload
+from typing import Any, Self, overload
 
 from . import _check, _claims, _locks, _losses, _sql, _transactions, _warnings
 from ._coroutines import finish, resolve
@@ -10,7 +10,6 @@ from ._errors import FencingError, LostOwnership, NothingChecked
 from ._guard import Guard, Mode, State, Taken
 from ._locks import Acquisition
 
-T = TypeVar("T")
 # Acquires the lock, and returns it with a take of each of the keys, of which a re-entry has none. The second argument is true under `async with`.
 Take = Callable[[Sequence[str], bool], Awaitable[tuple[Acquisition, list[Taken]]]]
 
@@ -58,7 +57,7 @@ class Hold:
     def check(self, execute: Callable[[str], object]) -> None: ...
 
     @overload
-    def check(self, execute: Callable[[str], object], work: Callable[[], T]) -> T: ...
+    def check[T](self, execute: Callable[[str], object], work: Callable[[], T]) -> T: ...
 
     def check(self, execute: Callable[[str], object], work: Callable[[], object] | None = None) -> object:
         """Fences a transaction of any driver. Call it before the transaction's first query, and again after a rollback to an earlier savepoint.

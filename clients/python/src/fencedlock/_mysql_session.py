@@ -9,14 +9,12 @@ import weakref
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _claims, _losses, _must_change, _mysql_conflicts, _mysql_results, _mysql_sql, _sql, _transactions, _unfenced
 from ._coroutines import finish
 from ._errors import FencingError, LostOwnership
 from ._mysql_sql import Kind
-
-T = TypeVar("T")
 
 _IN_TRANSACTION = 1568
 _NOT_SETTABLE_IN_TRANSACTION = 1766
@@ -198,7 +196,7 @@ class Session:
                 return True
         return bool(self.call(_sql.MYSQL_SEES_NO_ENFORCING_GUARD, parameters))
 
-    def _run(self, text: str, send: Callable[[], T], is_unbuffered: bool) -> T:
+    def _run[T](self, text: str, send: Callable[[], T], is_unbuffered: bool) -> T:
         _losses.refuse_write(lambda: text)
         control = _TRANSACTION_CONTROL.match(text)
         if not (control and control["rollback"]):
@@ -310,7 +308,7 @@ class Session:
         may_defer = self._is_in_transaction() and not self._transaction.claims and _claims.defer_reads(*self._scopes_of_transaction())
         return may_defer and _mysql_sql.is_read(text, self._has_backslash_escapes)
 
-    def _read(self, text: str, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
+    def _read[T](self, text: str, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
         transaction = self._transaction
         transaction.has_run, transaction.read_in = True, _claims.unfinished((*self._scopes_of_transaction(), *_claims.active()))
         if self._may_have_claim:
@@ -506,7 +504,7 @@ class Session:
         # Both levels below REPEATABLE READ begin with this word.
         return not str(self._transaction.isolation or self.call(_sql.MYSQL_ISOLATION)).lower().startswith("read")
 
-    def _run_in_transaction(self, text: str, kind: Kind | None, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
+    def _run_in_transaction[T](self, text: str, kind: Kind | None, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
         """In autocommit mode, the lock of `enter` would end before the statement."""
         if is_unbuffered:
             raise FencingError("in autocommit mode, a hold cannot commit after an unbuffered cursor's statement: begin a transaction first")
@@ -556,7 +554,7 @@ class Session:
         finally:
             self._transaction = _Transaction()
 
-    def _checked(self, function: Callable[[], T]) -> T:
+    def _checked[T](self, function: Callable[[], T]) -> T:
         try:
             return function()
         except BaseException as error:

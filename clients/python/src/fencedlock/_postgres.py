@@ -66,7 +66,7 @@ class Session:
         is_open = self.is_in_transaction(connection) and not self.has_failed(connection)
         return transaction.check_before_commit() if is_open and isinstance(transaction, _Transaction) else ""
 
-    def plan(self, connection: object, text: Callable[[], str]) -> "Plan | None":
+    def plan(self, connection: object, text: Callable[[], str]) -> Plan | None:
         """Runs before each statement. Returns None if no hold concerns it."""
         _losses.refuse_write(text)
         transaction = _transactions.use(connection, self.is_in_transaction, _Transaction)

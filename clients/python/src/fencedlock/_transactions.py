@@ -4,7 +4,7 @@ import os
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakKeyDictionary, ref
 
 from . import _claims
@@ -28,8 +28,6 @@ class Transaction:
         self.scopes.update(dict.fromkeys(scopes))
 
 
-Kind = TypeVar("Kind", bound=Transaction)
-
 # The last transaction of each connection.
 _latest: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
 # The transactions that this context has used, or the one that it was copied from.
@@ -42,7 +40,7 @@ end_listeners: list[Callable[[_claims.Scope], None]] = []
 clean_end_listeners: list[Callable[[Sequence[_claims.Scope], bool], Awaitable[None]]] = []
 
 
-def use(connection: object, is_in_transaction: Callable[[Any], bool], kind: type[Kind]) -> Kind:
+def use[Kind: Transaction](connection: object, is_in_transaction: Callable[[Any], bool], kind: type[Kind]) -> Kind:
     """Runs before each statement, and returns its transaction."""
     transaction: Kind | None = _latest.get(connection)
     if transaction is None or not is_in_transaction(connection):

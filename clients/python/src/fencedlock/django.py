@@ -155,7 +155,7 @@ def _is_available(current: BaseDatabaseWrapper, limit: _connections.Limit) -> bo
     if current.connection is None and current.settings_dict["OPTIONS"].get("pool"):
         return False
     # Django's connecting and its health check have no time limit.
-    needs_health_check = current.health_check_enabled and not current.health_check_done  # type: ignore[attr-defined]
+    needs_health_check = current.health_check_enabled and not current.health_check_done
     if limit is not _connections.Limit.NONE and (current.connection is None or needs_health_check):
         return False
     current.close_if_health_check_failed()

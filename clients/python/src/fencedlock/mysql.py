@@ -7,7 +7,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _connections, _sql
 from ._errors import FencingError
@@ -16,8 +16,6 @@ from ._mysql_session import Session
 from ._setting import Fencing
 
 __all__ = ["async_fences", "fences", "install"]
-
-T = TypeVar("T")
 
 # The errors of the client, from 2000 to 2999, and those with which the server closes a connection or interrupts a procedure.
 _BROKEN = {0, *range(2000, 3000), 1053, 1317, 1927, 4031}
@@ -28,7 +26,7 @@ def _is_connection(connection: object) -> bool:
     return any(base.__module__ in ("MySQLdb.connections", "pymysql.connections") for base in type(connection).__mro__)
 
 
-def install(connection: T) -> T:
+def install[T](connection: T) -> T:
     """Fences a connection with all its cursors, and returns it."""
     if not _is_connection(connection):
         raise FencingError(f"fencedlock needs a connection of mysqlclient or PyMySQL, and this one is from {type(connection).__module__}")

@@ -3,27 +3,27 @@
 import functools
 import importlib
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sqlalchemy import URL, Connection, Engine, create_engine, event
 from sqlalchemy.exc import DisconnectionError
 from sqlalchemy.pool import ConnectionPoolEntry, NullPool, Pool, QueuePool
 from sqlalchemy.util import greenlet_spawn
 
+# It needs greenlet, which a synchronous application may lack.
+lazy from sqlalchemy.ext.asyncio import AsyncEngine
+
 from . import _connections, _sql, _sqlalchemy_sessions, _unfenced
 from ._fences import Fences
 from ._setting import Fencing
 from ._sqlalchemy_sessions import MODULES
-
-if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncEngine
 
 __all__ = ["fences"]
 
 _INSTALLED = "fencedlock.installed"
 
 
-def fences(engine: "Engine | AsyncEngine", *, fencing: Fencing | None = None, take_url: str | URL | None = None) -> Fences:
+def fences(engine: Engine | AsyncEngine, *, fencing: Fencing | None = None, take_url: str | URL | None = None) -> Fences:
     """Fences each connection that any engine of this process checks out from now on, so call it where the engine is created.
 
     `fencing` applies unless FENCEDLOCK_FENCING is set. If the database or driver cannot be fenced, holds fail, and other statements work.

@@ -8,14 +8,13 @@ import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 import fencedlock.mysql
 import fencedlock.psycopg
 import psycopg
 import pymysql
 
-T = TypeVar("T")
 LOCK = "test/report"
 PORT, DATABASE, MYSQL_PORT = int(os.environ["DATABASE_PORT"]), os.environ["DATABASE"], int(os.environ["MYSQL_PORT"])
 ADDRESS = f"shop:shop@127.0.0.1:{PORT}/{DATABASE}"
@@ -26,7 +25,7 @@ IS_CHECKED = DATABASE == "checked"
 TAKE = "fencedlock.take_checked"
 
 
-def on_another_thread(function: Callable[[], T]) -> T:
+def on_another_thread[T](function: Callable[[], T]) -> T:
     """It inherits no hold."""
     with ThreadPoolExecutor(1) as threads:
         return contextvars.Context().run(threads.submit, function).result()

@@ -85,7 +85,7 @@ class EarlyCursor(psycopg.Cursor):
 
     _set_results = property()
 
-    def _execute_gen(self, query: str, *_: object, **_options: object) -> Generator[Any, Any, None]:
+    def _execute_gen(self, query: str, *_: object, **_options: object) -> Generator[Any, Any]:
         yield from self._start_query(query)
         self._results = yield from self._maybe_prepare_gen(self._convert_query(query))
         self._select_current_result(0)

@@ -288,7 +288,7 @@ class DjangoSqlite(DjangoMySql):
 
 
 class RowLock:
-    def __init__(self, session: "Session", key: str, ordered: bool) -> None:
+    def __init__(self, session: Session, key: str, ordered: bool) -> None:
         self.session, self.arguments, self.ordered = session, f"('{key}', '{uuid.uuid4()}')", ordered
 
     def call(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
@@ -308,7 +308,7 @@ class RowLock:
 class RemoteLock:
     """The test answers its calls, on the session's connection."""
 
-    def __init__(self, session: "Session") -> None:
+    def __init__(self, session: Session) -> None:
         self.session = session
 
     call = RowLock.call
@@ -345,7 +345,7 @@ class Rollback(Exception):
 
 class Session:
     # The session of the most recent `open`.
-    latest: "Session"
+    latest: Session
 
     def __init__(self, handler: socketserver.StreamRequestHandler, access: str, port: str, database: str, size: str, route: str, take_port: str = "") -> None:
         self.arguments = access, port, database, size, route, take_port
