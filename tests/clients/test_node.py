@@ -98,4 +98,4 @@ def test_waiting_takes_leave_connections_for_other_keys(installed: Path, checked
 def test_the_declarations_fit_the_frameworks(installed: Path) -> None:
     shutil.copy(installed / "types.mts", installed / "types.cts")
     tsc = packaged("node") / "node_modules/.bin/tsc"
-    run(tsc, "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--lib", "es2022", "--module", "node16", "types.mts", "types.cts", cwd=installed)
+    run(tsc, "--noEmit", "--strict", "--skipLibCheck", "--target", "es2025", "--lib", "es2025", "--module", "nodenext", "types.mts", "types.cts", cwd=installed)

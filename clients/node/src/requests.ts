@@ -57,8 +57,8 @@ export class SubmittedRequest implements Request {
   private readonly cursor: Cursor | undefined;
   private readonly reportEnd: (connection: unknown) => void;
   private readonly reportError: (error: unknown, connection: unknown) => void;
-  private readonly started = deferred();
-  private readonly finished = deferred();
+  private readonly started = Promise.withResolvers<void>();
+  private readonly finished = Promise.withResolvers<void>();
   private answered = false;
   private failure?: { error: unknown };
 
@@ -126,10 +126,4 @@ export class SubmittedRequest implements Request {
     };
     cursor.close = (callback) => (callback ? void closeAndCommit().then(() => callback(), callback) : closeAndCommit());
   }
-}
-
-function deferred(): { promise: Promise<void>; resolve: () => void } {
-  let resolve!: () => void;
-  const promise = new Promise<void>((settle) => (resolve = settle));
-  return { promise, resolve };
 }
