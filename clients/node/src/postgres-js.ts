@@ -2,7 +2,7 @@
 //
 // Each query has a handler, which sends it to the pool, a reserved connection or a transaction. The claim goes to the same handler just before it.
 
-import { claimsOf, countAsRunning, processWide, type Scope, scopes } from "./claims";
+import { bind, claimsOf, countAsRunning, processWide, type Scope, scopes } from "./claims";
 import { FencingError, translate } from "./errors";
 import { enterBlock } from "./guard";
 import type { PostgresJs } from "./pools";
@@ -18,7 +18,8 @@ interface Query extends Promise<unknown> {
   executed: boolean;
   /** The queries of a batch. */
   parts?: Query[];
-  cursorFn?: unknown;
+  cursorFn?: (...args: unknown[]) => unknown;
+  forEachFn?: (...args: unknown[]) => unknown;
   streaming?: boolean;
   run?: (this: Query) => void;
   resolve(result: unknown): void;
@@ -69,7 +70,10 @@ export function instrumentPostgresJs(sql: PostgresJs): boolean {
     known.instrumented.add(prototype);
     prototype.run = function () {
       try {
-        if (this.handler.options && known.instrumented.has(this.handler.options)) addClaims(this);
+        if (this.handler.options && known.instrumented.has(this.handler.options)) {
+          bindCallbacks(this);
+          addClaims(this);
+        }
       } catch (error) {
         return this.reject(error as Error);
       }
@@ -77,6 +81,12 @@ export function instrumentPostgresJs(sql: PostgresJs): boolean {
     };
   }
   return true;
+}
+
+/** The driver calls them from its socket, which has the claims of whichever request opened it. */
+function bindCallbacks(query: Query): void {
+  query.cursorFn &&= bind(query.cursorFn);
+  query.forEachFn &&= bind(query.forEachFn);
 }
 
 /** Replaces the query's handler if it needs a claim. */

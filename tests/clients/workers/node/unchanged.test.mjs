@@ -192,6 +192,37 @@ if (STACK === "postgres.js") {
     assert.equal((await rows()).length, 1);
   });
 
+  for (const method of ["cursor", "forEach"]) {
+    /** Each row's callback starts a write, which waits for the query and for `between`. Returns their results or errors. */
+    async function writeForEachRow(note, between = () => {}) {
+      const { promise, resolve } = Promise.withResolvers();
+      const writes = [];
+      await database`select generate_series(1, 2)`[method](() => void writes.push(promise.then(() => insert(note)).catch((error) => error)));
+      resolve(await between());
+      return Promise.all(writes);
+    }
+
+    test(`the callback of ${method} carries the owner's claim, and is refused for a former owner`, async () => {
+      // The driver calls back from its socket, which this opens outside the hold.
+      await database`select 1`;
+      let claim;
+      const work = async (held) => {
+        claim = held.claim;
+        await writeForEachRow("owner");
+        assert.deepEqual((await writeForEachRow("stale", takeOver)).map(isLostOwnership), [true, true]);
+      };
+
+      await assert.rejects(hold(work), LOST_AT_END);
+      assert.deepEqual(await rows(), Array(2).fill(["owner", claim]));
+    });
+
+    test(`the callback of ${method} does not get the claim of the hold that opened its connection`, async () => {
+      await assert.rejects(hold(() => database`select 1`.then(takeOver)), LOST_AT_END);
+      await writeForEachRow("web");
+      assert.deepEqual(await rows(), Array(2).fill(["web", ""]));
+    });
+  }
+
   test("a comment does not hide BEGIN or COMMIT, and quoted text does not end a transaction", async () => {
     const work = async (reserved) => {
       await reserved`/* c */ begin`;
