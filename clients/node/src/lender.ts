@@ -54,10 +54,11 @@ export class Lender<C> {
   /**
    * Calls `use` outside every hold, with a free connection of the pool or else a spare one.
    * With `mayWait`, the limit ends once there is a connection, and a spare that stays busy makes room for another.
+   * The time in the queue behind such spares does not count: the server ends their statements, and a separate address would not help.
    */
   lend<T>(use: (client: C) => Promise<T>, limit?: TimeLimit, mayWait = false): Promise<T> {
     return detach(async () => {
-      let deadline = new Deadline(limit);
+      let deadline = new Deadline(limit, () => this.waitingSpares > 0 && this.queue.length > 0);
       const leasing = this.lease();
       const lease = await deadline.race(leasing).catch((error: unknown) => {
         deadline.cancel();
@@ -149,7 +150,7 @@ export class Lender<C> {
   }
 
   private takeIdle(): Loan<C> | undefined {
-    const spare = [...this.idle.keys()].filter(({ client }) => !this.kind.isBroken(client)).at(-1);
+    const spare = [...this.idle.keys()].findLast(({ client }) => !this.kind.isBroken(client));
     if (spare) this.forget(spare);
     return spare;
   }
@@ -176,12 +177,13 @@ class Deadline {
   private timer?: NodeJS.Timeout;
   private readonly passing: Promise<never>;
 
-  constructor(limit: TimeLimit | undefined) {
+  constructor(limit: TimeLimit | undefined, isSuspended = () => false) {
     this.passing = new Promise((_, reject) => {
       if (!limit) return;
       let steps = 0;
       // An interval does not make up for the ticks that it has missed.
       this.timer = setInterval(() => {
+        if (isSuspended()) return;
         this.hasPassed = ++steps >= Deadline.STEPS;
         if (this.hasPassed) reject(limit.error());
       }, limit.milliseconds / Deadline.STEPS);

@@ -55,7 +55,8 @@ export function mysqlAccess(lender: Lender<MySqlConnection>): DatabaseAccess {
       const isTake = routine === "begin_hold";
       const args = [name, ...values.filter((_, index) => !isTake || index !== MAY_BLOCK)].map(argument);
       try {
-        return await lender.lend((connection) => select(connection, `call fencedlock.${routine}(${args.join(", ")})`), limit, isTake);
+        const chosen = isTake ? lender.forBlocking() : lender;
+        return await chosen.lend((connection) => select(connection, `call fencedlock.${routine}(${args.join(", ")})`), limit, isTake);
       } catch (error) {
         if (numberOf(error) !== IN_TRANSACTION) throw error;
         throw new FencingError("a fence is taken in a transaction of its own, but the pool returned a connection with an open one: end each transaction before release()", {

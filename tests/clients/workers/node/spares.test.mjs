@@ -7,7 +7,8 @@ import { fences } from "fencedlock";
 import mysql from "mysql2/promise";
 
 const REPORT = "test/report";
-const MAX_CONNECTIONS = 20;
+const MAX_TAKES = 20;
+const MAX_OTHER_CALLS = 5;
 const free = () => () => {};
 
 const admin = mysql.createPool(process.env.DATABASE_URL);
@@ -44,8 +45,8 @@ async function whileOwned(keys, work) {
   }
 }
 
-/** Starts `count` holds on a full pool, and calls `work` while their takes wait. They must all succeed afterwards. */
-async function withWaitingTakes(count, work) {
+/** Starts `count` holds on a full pool, and calls `work` while their takes wait. They must all succeed afterwards. `work` may add to them. */
+async function withWaitingTakes(count, work, before = () => {}) {
   const full = mysql.createPool({ uri: process.env.DATABASE_URL, connectionLimit: 1 });
   const occupied = await full.getConnection();
   const keys = Array.from({ length: count }, () => randomUUID());
@@ -53,10 +54,11 @@ async function withWaitingTakes(count, work) {
   const seen = watch(full);
   let holds = [];
   try {
+    await before(full);
     await whileOwned(keys, async () => {
       holds = keys.map((key) => hold(full, key).catch((error) => errors.push(error.message)));
       while (seen.takes < count) await setImmediate().then(() => assert.deepEqual(errors, []));
-      await work(full, seen);
+      await work(full, seen, holds);
     });
   } finally {
     await Promise.all(holds);
@@ -75,9 +77,35 @@ for (const count of [5, 12]) {
   });
 }
 
-test(`waiting takes open at most ${MAX_CONNECTIONS} connections`, async () => {
-  await withWaitingTakes(MAX_CONNECTIONS, async (full, seen) => {
-    await assert.rejects(hold(full, randomUUID()), /got no database connection/);
-    assert.equal(seen.connections, MAX_CONNECTIONS);
+test("a running hold extends and ends while waiting takes occupy all their connections", async (context) => {
+  const warn = context.mock.method(console, "warn");
+  const [begun, crowded] = [Promise.withResolvers(), Promise.withResolvers()];
+  let running;
+  const before = (full) => {
+    running = hold(full, randomUUID(), ({ extend }) => (begun.resolve(), crowded.promise.then(extend)));
+    return Promise.race([begun.promise, running]);
+  };
+
+  await withWaitingTakes(MAX_TAKES, () => (crowded.resolve(), running), before);
+  assert.equal(warn.mock.callCount(), 0);
+});
+
+test(`a take queues behind ${MAX_TAKES} that wait, without a time limit or a connection`, async (context) => {
+  const { timers } = context.mock;
+  let queued;
+  await withWaitingTakes(MAX_TAKES, async (full, seen, holds) => {
+    const connections = seen.connections;
+    // A lock that waits needs no ticket, so the take is the only call that sees the time pass.
+    timers.enable({ apis: ["setInterval"] });
+    queued = fences(full, { requireCheck: false }).hold(REPORT, randomUUID(), free, () => "done", { waits: true }).catch((error) => error.message);
+    holds.push(queued);
+    await setImmediate();
+    timers.tick(60_000);
+    await setImmediate();
+    timers.reset();
+
+    assert.deepEqual(seen, { connections, takes: MAX_TAKES });
+    assert.ok(connections <= MAX_TAKES + MAX_OTHER_CALLS, `${connections} connections`);
   });
+  assert.equal(await queued, "done");
 });
