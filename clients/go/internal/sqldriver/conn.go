@@ -135,7 +135,7 @@ func (c *conn) query(ctx context.Context, statement Statement, run func() (drive
 			return nil, err
 		}
 		if inner != nil {
-			return &rows{Rows: inner, finish: finish}, nil
+			return wrapRows(inner, finish), nil
 		}
 	}
 
@@ -151,7 +151,7 @@ func (c *conn) query(ctx context.Context, statement Statement, run func() (drive
 		c.hasSkipped = c.hasSkipped || err == driver.ErrSkip
 		return nil, finish(err)
 	}
-	return &rows{Rows: inner, finish: finish}, nil
+	return wrapRows(inner, finish), nil
 }
 
 // wouldSkip saves the transaction that a statement would get only to be skipped.

@@ -12,8 +12,30 @@ type rows struct {
 	finish Finish
 }
 
-func (r *rows) Next(dest []driver.Value) error {
-	err := r.Rows.Next(dest)
+// scanningRows keep the destinations that only the driver can fill, such as pgx's slices.
+type scanningRows struct {
+	*rows
+	scanner driver.RowsColumnScanner
+}
+
+func wrapRows(inner driver.Rows, finish Finish) driver.Rows {
+	wrapped := &rows{Rows: inner, finish: finish}
+	if scanner, ok := inner.(driver.RowsColumnScanner); ok {
+		return scanningRows{wrapped, scanner}
+	}
+	return wrapped
+}
+
+func (r scanningRows) NextRow() error { return r.advancedInSet(r.scanner.NextRow()) }
+
+func (r scanningRows) ScanColumn(ctx driver.ScanContext, index int, dest any) error {
+	return r.scanner.ScanColumn(ctx, index, dest)
+}
+
+func (r *rows) Next(dest []driver.Value) error { return r.advancedInSet(r.Rows.Next(dest)) }
+
+// advancedInSet takes the outcome of a step to the next row. The end of a result set is not that of the statement if another follows.
+func (r *rows) advancedInSet(err error) error {
 	if err == io.EOF && r.HasNextResultSet() {
 		return err
 	}
@@ -67,7 +89,7 @@ func (r *rows) ColumnTypeScanType(index int) reflect.Type {
 	if typed, ok := r.Rows.(driver.RowsColumnTypeScanType); ok {
 		return typed.ColumnTypeScanType(index)
 	}
-	return reflect.TypeOf(new(any)).Elem()
+	return reflect.TypeFor[any]()
 }
 
 func (r *rows) ColumnTypeDatabaseTypeName(index int) string {

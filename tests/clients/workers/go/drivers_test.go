@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,7 +25,7 @@ func TestAnyTakeWorksWhileTransactionsExhaustThePool(t *testing.T) {
 	var begun sync.WaitGroup
 	begun.Add(size)
 	results := make(chan error, size)
-	for i := 0; i < size; i++ {
+	for i := range size {
 		go func(key string) {
 			results <- f.db.transaction(f.ctx, func(tx database) error {
 				begun.Done()
@@ -33,7 +34,7 @@ func TestAnyTakeWorksWhileTransactionsExhaustThePool(t *testing.T) {
 			})
 		}(f.key + strconv.Itoa(i))
 	}
-	for i := 0; i < size; i++ {
+	for range size {
 		f.ok(<-results)
 	}
 	f.equal(f.rows(), size)
@@ -173,6 +174,36 @@ func TestPgxRowIsTheDriversOutsideAHold(t *testing.T) {
 	var bytes pgtype.DriverBytes
 	err := f.db.(pgxDatabase).db.QueryRow(f.ctx, "select 'a'::bytea").Scan(&bytes)
 	f.equal(err != nil && strings.Contains(err.Error(), "DriverBytes"), true)
+}
+
+func TestStdlibScansInAHoldAsOutsideOne(t *testing.T) {
+	f := setUp(t, "1")
+	const query = "select array['a', 'b']"
+	var outside, inside []string
+	// Older versions of pgx cannot scan into a slice.
+	expected := f.plain.QueryRowContext(f.ctx, query).Scan(&outside)
+	err := f.hold(func(ctx context.Context) error { return f.sqlDB().QueryRowContext(ctx, query).Scan(&inside) })
+	f.equal(fmt.Sprint(inside, err), fmt.Sprint(outside, expected))
+}
+
+func TestStdlibCommitsAfterTheLastRow(t *testing.T) { commitsAfterTheLastRow(setUp(t, "3")) }
+
+func TestPqCommitsAfterTheLastRow(t *testing.T) { commitsAfterTheLastRow(setUp(t, "3")) }
+
+// sql.Rows discards the error of the Close that follows the last row, so a failed commit must be that row's error.
+func commitsAfterTheLastRow(f fixture) {
+	db := f.conn()
+	f.ok(exec(f.ctx, sqlDatabase{db}, "create temporary table once (id text unique deferrable initially deferred)"))
+	insert := func(ctx context.Context) error {
+		rows, err := db.QueryContext(ctx, "insert into once values ($1) returning id", f.key)
+		f.ok(err)
+		defer rows.Close()
+		f.equal(rows.Next(), true)
+		f.equal(rows.Next(), false)
+		return rows.Err()
+	}
+	f.ok(f.hold(insert))
+	f.fails(f.hold(insert), "duplicate key")
 }
 
 func TestMySQLRawConnectionRunsStatements(t *testing.T) {
