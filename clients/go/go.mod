@@ -1,6 +1,6 @@
 module fencedlock.dev/clients/go
 
-go 1.21
+go 1.27.0
 
 // These are the oldest versions that work, so that adding the module upgrades as little as possible. Raise one only for a call that needs it.
 require (

@@ -29,8 +29,8 @@ CASES = [
 
 @functools.cache
 def compiled_tests(libraries: Libraries, is_oldest: bool) -> Path:
-    module, settings = (go_oldest.worker_module(libraries), go_oldest.TOOLCHAIN) if is_oldest else (go.worker_module(libraries), {})
-    return go.build(module, "tests", "test", "-c", "-vet=off", **settings)
+    module = (go_oldest if is_oldest else go).worker_module(libraries)
+    return go.build(module, "tests", "test", "-c", "-vet=off")
 
 
 @pytest.mark.parametrize("guard", EVERY_GUARD)
@@ -46,7 +46,7 @@ def test_the_go_tests(access: str, route: str, guard: str, run: Run, libraries: 
 
 @pytest.mark.slow
 def test_every_package_works_at_the_oldest_versions(route: str) -> None:
-    output = servers.run("go", "test", "./...", cwd=servers.ROOT / "clients/go", env=os.environ | go.SETTINGS | go_oldest.TOOLCHAIN)
+    output = servers.run("go", "test", "./...", cwd=servers.ROOT / "clients/go", env=os.environ | go.SETTINGS)
     assert re.search(rf"^ok\s+{go.MODULE}/lease", output, re.MULTILINE)
 
 

@@ -27,8 +27,8 @@ func isFenceConflict(server *mysql.MySQLError) bool {
 // The guard tells whether a key's claim is current, but not a Lease's. That counts as current if the connection could not mark it as fresh.
 // marksFresh is false for a connection that never tries.
 func explain(refusal error, claims string, run func(string) error, marksFresh bool) error {
-	var server *mysql.MySQLError
-	if claims == "" || !errors.As(refusal, &server) || !isFenceConflict(server) {
+	server, ok := errors.AsType[*mysql.MySQLError](refusal)
+	if claims == "" || !ok || !isFenceConflict(server) {
 		return refusal
 	}
 
@@ -38,7 +38,7 @@ func explain(refusal error, claims string, run func(string) error, marksFresh bo
 		}
 		return marksFresh && run("set @fencedlock_conflict = (select 1 union all select 2 from dual where "+fmt.Sprintf(isFresh, literal(claim))+")") == nil
 	}
-	for _, claim := range strings.Split(claims, "\n") {
+	for claim := range strings.SplitSeq(claims, "\n") {
 		if !isCurrent(claim) {
 			return refusal
 		}

@@ -63,14 +63,14 @@ const (
 )
 
 func hasNumber(err error, numbers ...uint16) bool {
-	var server *mysql.MySQLError
-	return errors.As(err, &server) && slices.Contains(numbers, server.Number)
+	server, ok := errors.AsType[*mysql.MySQLError](err)
+	return ok && slices.Contains(numbers, server.Number)
 }
 
 // withState gives an error the SQLSTATE that PostgreSQL has for it.
 func withState(err error) error {
-	var server *mysql.MySQLError
-	if !errors.As(err, &server) {
+	server, ok := errors.AsType[*mysql.MySQLError](err)
+	if !ok {
 		return err
 	}
 	switch {

@@ -37,7 +37,7 @@ func (*session) IsRead(query string) bool { return transaction.IsRead(query, cod
 
 // effectsOf rejects text that would end the transaction, because a write after that would commit without a check.
 func effectsOf(query string) (found effects, _ error) {
-	for _, statement := range strings.Split(codeOf(transaction.Abridge(query)), ";") {
+	for statement := range strings.SplitSeq(codeOf(transaction.Abridge(query)), ";") {
 		statement = setStatement.ReplaceAllString(strings.TrimSpace(statement), "")
 		if statement == "" {
 			continue

@@ -95,6 +95,10 @@ func (t *takes) useSpare() (_ *pgxpool.Pool, err error) {
 	defer t.mutex.Unlock()
 	if t.spare == nil {
 		config := t.bounded().Config()
+		// NewWithConfig would panic. Calling New2 would require pgx 5.14 of every application.
+		if options := reflect.ValueOf(config).Elem().FieldByName("New2Options"); options.IsValid() && !options.IsZero() {
+			return nil, errors.New("a pool from pgxpool.New2 gets no spare connections: create it with pgxpool.New or NewWithConfig")
+		}
 		config.MaxConns, config.MinConns = pool.SpareConnections, 0
 		// pgx 5.5 lacks this field.
 		if minIdle := reflect.ValueOf(config).Elem().FieldByName("MinIdleConns"); minIdle.IsValid() {

@@ -27,12 +27,11 @@ type lock struct{ mutex *redsync.Mutex }
 
 func (l lock) Acquire(ctx context.Context) error {
 	err := l.mutex.LockContext(ctx)
-	var taken *redsync.ErrTaken
 	// redsync also returns ErrFailed when the context ends.
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ctx.Err(), err)
 	}
-	if errors.Is(err, redsync.ErrFailed) || errors.As(err, &taken) {
+	if _, isTaken := errors.AsType[*redsync.ErrTaken](err); isTaken || errors.Is(err, redsync.ErrFailed) {
 		return fmt.Errorf("%w: %w", fencedlock.ErrNotAcquired, err)
 	}
 	return err

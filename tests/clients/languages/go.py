@@ -24,8 +24,8 @@ def worker_module(libraries: Libraries) -> Path:
     return module
 
 
-def build(module: Path, output: str, *arguments: str, **settings: str) -> Path:
-    run("go", *arguments, "-ldflags", "-s -w", "-o", output, ".", cwd=module, env=os.environ | SETTINGS | settings)
+def build(module: Path, output: str, *arguments: str) -> Path:
+    run("go", *arguments, "-ldflags", "-s -w", "-o", output, ".", cwd=module, env=os.environ | SETTINGS)
     return module / output
 
 

@@ -1,4 +1,4 @@
-"""The oldest supported versions of Go and of the drivers, which are those of the library's go.mod."""
+"""The oldest supported versions of the drivers, which are those of the library's go.mod."""
 
 import functools
 import os
@@ -10,7 +10,6 @@ from servers import run
 
 from languages.go import SETTINGS, build, require_library
 
-TOOLCHAIN = {"GOTOOLCHAIN": "go1.21.13"}
 # The library does not import it.
 PQ = "github.com/lib/pq@v1.10.9"
 
@@ -18,16 +17,16 @@ PQ = "github.com/lib/pq@v1.10.9"
 @functools.cache
 def worker_module(libraries: Libraries) -> Path:
     """A new module, which asks for no version of its own."""
-    module = shutil.copytree(WORKERS / "go", libraries.directory / "go-oldest", ignore=shutil.ignore_patterns("go.mod", "go.sum", "sqlite.go"))
-    (module / "go.mod").write_text(f"module test/worker\ngo 1.21\nrequire {PQ.replace('@', ' ')}\n")
-    # The toolchain's own download needs the checksum database, which `require_library` switches off.
+    left_out = shutil.ignore_patterns("go.mod", "go.sum", "sqlite.go", "newest_test.go")
+    module = shutil.copytree(WORKERS / "go", libraries.directory / "go-oldest", ignore=left_out)
+    (module / "go.mod").write_text(f"module test/worker\ngo 1.27.0\nrequire {PQ.replace('@', ' ')}\n")
     require_library(module, os.environ | SETTINGS)
-    run("go", "mod", "tidy", cwd=module, env=os.environ | SETTINGS | TOOLCHAIN)
+    run("go", "mod", "tidy", cwd=module, env=os.environ | SETTINGS)
     return module
 
 
 LANGUAGE = Language(
-    lambda libraries: (build(worker_module(libraries), "worker", "build", **TOOLCHAIN),),
+    lambda libraries: (build(worker_module(libraries), "worker", "build"),),
     postgres=("pgx-oldest", "sql-oldest", "sql-pq-oldest"),
     mysql=("sql-mysql-oldest",),
     with_copy=("pgx-oldest", "sql-pq-oldest"),

@@ -35,7 +35,7 @@ func TestCheckedAnyOwnersLoseNoUpdate(t *testing.T) {
 		return exec(ctx, f.db, "update counters set n = "+value+" + 1 where run = '"+f.key+"'")
 	}
 	results := make(chan error, workers)
-	for i := 0; i < workers; i++ {
+	for range workers {
 		go func() {
 			for done := 0; done < increments; {
 				// The hold may also be lost after its write has committed.
@@ -54,7 +54,7 @@ func TestCheckedAnyOwnersLoseNoUpdate(t *testing.T) {
 			results <- nil
 		}()
 	}
-	for i := 0; i < workers; i++ {
+	for range workers {
 		f.ok(<-results)
 	}
 	value, err := f.db.do(f.ctx, read)
@@ -167,7 +167,7 @@ func TestCheckedMySQLTransactionThatADeadlockHasEndedBeginsAgain(t *testing.T) {
 	f.ok(err)
 	defer rival.Rollback()
 	// The server ends the transaction that has written less.
-	for i := 0; i < 20; i++ {
+	for range 20 {
 		f.ok(runOn(rival)(update("a")))
 		f.ok(runOn(rival)(f.insert()))
 	}

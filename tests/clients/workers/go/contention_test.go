@@ -51,9 +51,9 @@ func TestCheckedAnyFollowUpWithTheJobsContextWaitsForTheLock(t *testing.T) {
 		<-arrived
 		return increment(ctx)
 	}
-	for i := 0; i < workers; i++ {
+	for range workers {
 		go func() {
-			for j := 0; j < jobs; j++ {
+			for range jobs {
 				results <- hold(f.ctx, func() {}, job)
 			}
 		}()

@@ -1,8 +1,16 @@
 module test/worker
 
-go 1.26.0
+go 1.27.0
 
-require github.com/go-sql-driver/mysql v1.11.0
+require (
+	fencedlock.dev/clients/go v0.1.0
+	github.com/go-redsync/redsync/v4 v4.18.1
+	github.com/go-sql-driver/mysql v1.11.0
+	github.com/jackc/pgx/v5 v5.14.1
+	github.com/lib/pq v1.12.3
+	github.com/redis/go-redis/v9 v9.24.1
+	modernc.org/sqlite v1.64.0
+)
 
 require (
 	filippo.io/edwards25519 v1.2.0 // indirect
@@ -11,26 +19,17 @@ require (
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/jackc/pgpassfile v1.0.0 // indirect
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
-	github.com/jackc/puddle/v2 v2.2.3 // indirect
+	github.com/jackc/puddle/v2 v2.2.4 // indirect
 	github.com/mattn/go-isatty v0.0.24 // indirect
-	github.com/ncruces/go-strftime v1.1.0 // indirect
+	github.com/ncruces/go-strftime v1.3.0 // indirect
 	github.com/remyoudompheng/bigfft v0.0.0-20230129092748-24d4a6f8daec // indirect
 	go.uber.org/atomic v1.12.0 // indirect
-	golang.org/x/sync v0.24.0 // indirect
-	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 	modernc.org/libc v1.80.1 // indirect
 	modernc.org/mathutil v1.7.1 // indirect
 	modernc.org/memory v1.12.1 // indirect
-)
-
-require (
-	fencedlock.dev/clients/go v0.1.0
-	github.com/go-redsync/redsync/v4 v4.18.1
-	github.com/jackc/pgx/v5 v5.13.0
-	github.com/lib/pq v1.12.3
-	github.com/redis/go-redis/v9 v9.24.1
-	golang.org/x/text v0.41.0 // indirect
-	modernc.org/sqlite v1.64.0
 )
 
 replace fencedlock.dev/clients/go => ../../../../clients/go

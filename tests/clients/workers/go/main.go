@@ -37,7 +37,7 @@ var (
 )
 
 func main() {
-	for _, port := range strings.Split(os.Getenv("REDIS_PORTS"), ",") {
+	for port := range strings.SplitSeq(os.Getenv("REDIS_PORTS"), ",") {
 		redisPools = append(redisPools, goredis.NewPool(redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port})))
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
