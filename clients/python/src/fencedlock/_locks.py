@@ -1,10 +1,11 @@
 """The forms of an application's lock. `acquire` gives each the same interface."""
 
 import functools
+import importlib
 import inspect
-import sys
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from types import FunctionType, MethodDescriptorType
 from typing import Any, Protocol
 
 from ._coroutines import resolve
@@ -123,12 +124,18 @@ def _reject_shared(lock: object) -> None:
         raise FencingError("a shared lock has several owners at once, so it cannot be fenced: put the hold around the exclusive lock only")
 
 
+def _has_method(lock: object, name: str) -> bool:
+    """The methods of a class's instances do not count: a class such as `threading.Lock` is a function that returns a lock."""
+    member = next((vars(base)[name] for base in lock.__mro__ if name in vars(base)), None) if isinstance(lock, type) else None
+    return hasattr(lock, name) and not isinstance(member, FunctionType | MethodDescriptorType)
+
+
 def _has_methods(lock: object) -> bool:
-    return hasattr(lock, "acquire") and hasattr(lock, "release")
+    return _has_method(lock, "acquire") and _has_method(lock, "release")
 
 
 def _is_lock_object(lock: object) -> bool:
-    return _has_methods(lock) or hasattr(lock, "__enter__") or hasattr(lock, "__aenter__")
+    return _has_methods(lock) or _has_method(lock, "__enter__") or _has_method(lock, "__aenter__")
 
 
 def check_form(lock: object) -> None:
@@ -138,7 +145,7 @@ def check_form(lock: object) -> None:
 
 def check_usable(lock: object, is_async: bool) -> None:
     _reject_shared(lock)
-    entry = next((getattr(lock, name) for name in ("acquire", "__enter__", "__aenter__") if hasattr(lock, name)), lock)
+    entry = next((getattr(lock, name) for name in ("acquire", "__enter__", "__aenter__") if _has_method(lock, name)), lock)
     if not is_async and inspect.iscoroutinefunction(entry):
         raise FencingError("the lock is asynchronous: use `async with`")
 
@@ -190,7 +197,7 @@ def not_acquired(name: str, lock: object = None, message: str = "") -> NotAcquir
     """With redis-py or valkey-py, the error is also the LockError that `with lock` raises."""
     message = message or f"the lock of {name} is held by another worker"
     for package, _ in _REDIS.intersection(map(_name, type(lock).__mro__)):
-        return _lock_error(sys.modules[f"{package}.exceptions"].LockError, message, getattr(lock, "name", None))
+        return _lock_error(importlib.import_module(f"{package}.exceptions").LockError, message, getattr(lock, "name", None))
     return NotAcquired(message)
 
 
