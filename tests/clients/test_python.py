@@ -13,6 +13,7 @@ import servers
 from languages.python import drivers
 from libraries import Libraries, build
 from servers import CLIENTS, Postgres
+from session import newer
 
 
 def run_program(program: str, libraries: Libraries, python: object = sys.executable, versions: str = "current", **settings: object) -> None:
@@ -24,6 +25,12 @@ def run_program(program: str, libraries: Libraries, python: object = sys.executa
 @pytest.mark.parametrize("program", ["django_tests", "other_drivers"])
 def test_program(program: str, libraries: Libraries, postgres: Postgres) -> None:
     run_program(program, libraries, DATABASE_PORT=postgres.port)
+
+
+@newer("lose the claim of a task under lazy imports")
+@pytest.mark.parametrize("options", [{}, {"PYTHON_LAZY_IMPORTS": "all"}, {"PYTHON_THREAD_INHERIT_CONTEXT": "1"}], ids=["default", "lazy", "inheriting"])
+def test_thread_pools(options: dict[str, str], libraries: Libraries, postgres: Postgres) -> None:
+    run_program("thread_pools", libraries, DATABASE_PORT=postgres.port, **options)
 
 
 def test_migrations(libraries: Libraries, postgres: Postgres) -> None:
@@ -44,6 +51,12 @@ def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureR
     prefix = "checked_" if guard == "checked" else ""
     database, mysql = request.getfixturevalue(f"{prefix}database").info, request.getfixturevalue(f"{prefix}mysql")
     run_program(program, libraries, DATABASE_PORT=database.port, DATABASE=database.dbname, MYSQL_PORT=mysql.port, REDIS_PORT=redis_ports[0])
+
+
+@newer("do not read the SQL of a template string")
+def test_template_strings(libraries: Libraries, checked_database: psycopg.Connection) -> None:
+    database = checked_database.info
+    run_program("template_strings", libraries, DATABASE_PORT=database.port, DATABASE=database.dbname, MYSQL_PORT=0)
 
 
 @pytest.mark.parametrize("versions", ["current", "oldest"])

@@ -6,6 +6,8 @@ Get a `Fences` from the module `django`, `sqlalchemy`, `psycopg`, `psycopg2`, `a
         rebuild(report_id)
 """
 
+import importlib
+
 from ._claims import claim, forwarded, propagate
 from ._errors import CrossedKeys, FencingError, InvalidClaim, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot
 from ._fences import Fences
@@ -13,6 +15,9 @@ from ._hold import Hold
 from ._locks import Lock, OrderedLock
 from ._migration import guard_sql
 from ._threads import inherit
+
+# This module wraps ThreadPoolExecutor.submit. Under `-X lazy_imports=all`, the import above would wait for the first use of `inherit`.
+importlib.import_module("._threads", __name__)
 
 __all__ = [
     "CrossedKeys",

@@ -6,6 +6,7 @@ import dataclasses
 import functools
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager
+from string.templatelib import Template
 from typing import Any
 
 import psycopg
@@ -27,8 +28,15 @@ if not hasattr(psycopg.Cursor, "_maybe_prepare_gen"):
 
 
 def text_of(connection: Any, query: object) -> str:
+    if isinstance(query, Template):
+        return "".join(part if isinstance(part, str) else _text_of_field(connection, part.value) for part in query)
     plain = query.as_string(connection) if isinstance(query, Composable) else query
     return plain.decode(errors="replace") if isinstance(plain, bytes) else str(plain)
+
+
+def _text_of_field(connection: Any, value: object) -> str:
+    """Any other value becomes a parameter, a literal or a quoted name, whose content is no SQL."""
+    return text_of(connection, value) if isinstance(value, Template | Composable) else "''"
 
 
 async def _ask(connection: Any, query: str) -> object:
