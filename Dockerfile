@@ -1,6 +1,6 @@
 # Builds the operator's image from source: docker build --tag fencedlock .
 # With --build-arg PROFILE=fast the binary is not optimised, which is enough to try it. hack/Containerfile packs a binary that is built already.
-FROM docker.io/library/rust:1.95.0-bookworm AS build
+FROM docker.io/library/rust:1.100.1-bookworm AS build
 WORKDIR /source
 COPY . .
 ARG PROFILE=release

@@ -21,7 +21,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The suites install Debian's packages, as root. Fault injection creates network namespaces.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init --shm-size=1g --privileged
     timeout-minutes: 90
     steps:

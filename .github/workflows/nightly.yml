@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Fault injection creates network namespaces.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init --shm-size=1g --privileged
     timeout-minutes: 180
     env:

@@ -50,12 +50,12 @@ pub fn scratch_dir() -> PathBuf {
     dir
 }
 
-/// A test or benchmark runs as `target/PROFILE/deps/NAME`.
+/// A test or benchmark runs as `target/PROFILE/build/PACKAGE/HASH/out/NAME`.
 fn profile_dir() -> PathBuf {
     env::current_exe()
         .unwrap()
         .ancestors()
-        .nth(2)
+        .nth(5)
         .unwrap()
         .to_owned()
 }

@@ -38,7 +38,10 @@ impl<'a> Kubelet<'a> {
         let certs = lab.plane.kubeconfig.with_file_name("certs");
         let chain = vec![CertificateDer::from_pem_file(certs.join("apiserver.crt")).unwrap()];
         let key = PrivateKeyDer::from_pem_file(certs.join("apiserver.key")).unwrap();
-        let config = ServerConfig::builder()
+        let provider = rustls::crypto::aws_lc_rs::default_provider();
+        let config = ServerConfig::builder_with_provider(provider.into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_no_client_auth()
             .with_single_cert(chain, key)
             .unwrap();

@@ -74,7 +74,10 @@ impl Webhook {
         let certificate = std::fs::read(certs.join("apiserver.crt")).unwrap();
         let key = PrivateKeyDer::from_pem_file(certs.join("apiserver.key")).unwrap();
         let chain = vec![CertificateDer::from_pem_slice(&certificate).unwrap()];
-        let config = ServerConfig::builder()
+        let provider = rustls::crypto::aws_lc_rs::default_provider();
+        let config = ServerConfig::builder_with_provider(provider.into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_no_client_auth()
             .with_single_cert(chain, key)
             .unwrap();

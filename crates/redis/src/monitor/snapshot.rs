@@ -151,7 +151,6 @@ pub(crate) async fn read_other_nodes(server: &RedisServer, state: &ServerState) 
         .cloned()
         .collect();
 
-    // An async closure here crashes incremental builds with Rust 1.95.
     let reads = server
         .connect_to_others(&nodes)
         .await
