@@ -54,8 +54,8 @@ export "${go_settings[@]}"
 # One call: $toolchain is part of every key, since another compiler makes other binaries.
 toolchain=$(cd "$hack/pins/controlplane" && go env GOVERSION GOOS GOARCH 2>/dev/null | tr '\n' ' ') || toolchain=''
 require_go() {
-  if [[ $toolchain =~ ^go1\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 26)); then return; fi
-  die "there is no prebuilt $1, and building it needs Go 1.26 or later. Install Go and run this again"
+  if [[ $toolchain =~ ^go1\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 27)); then return; fi
+  die "there is no prebuilt $1, and building it needs Go 1.27 or later. Install Go and run this again"
 }
 
 # key MODULE FILE...: the directory name under which the module's binaries are kept.

@@ -106,5 +106,5 @@ if [ ${#packages[@]} != 0 ]; then
 fi
 toolchains=$(missing_toolchains)
 [[ $toolchains != *Rust* ]] || echo "deps: Rust is missing. Install it with rustup." >&2
-[[ $toolchains != *Go* ]] || echo "deps: Go is missing or too old. Install Go 1.26 or later." >&2
+[[ $toolchains != *Go* ]] || echo "deps: Go is missing or too old. Install Go 1.27 or later." >&2
 [ ${#packages[@]} = 0 ] && [ -z "$toolchains" ]

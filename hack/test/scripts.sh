@@ -151,15 +151,15 @@ tests="settings=\$(hack/setup/build-tools.sh --only=kube-apiserver) $print_versi
 
 new_machine
 control_plane bin 1.29 path
-check "an unsupported version is not used" 1 'needs Go 1.26' "$demo"
+check "an unsupported version is not used" 1 'needs Go 1.27' "$demo"
 control_plane bin 1.33 path
-check "the tests need a later version than the demo" 1 'needs Go 1.26' "$tests"
+check "the tests need a later version than the demo" 1 'needs Go 1.27' "$tests"
 control_plane bin 1.34 path
 check "the demo uses the PATH, without Go" 0 '(from path.*){3}' "$demo"
 check "the tests fall back to an older version, without a second search" 0 '^build-tools: ready .*from path$' "$tests"
-check "test-cluster.newest needs the newest version" 1 'needs Go 1.26' "export MIN_KUBERNETES=newest; $tests"
+check "test-cluster.newest needs the newest version" 1 'needs Go 1.27' "export MIN_KUBERNETES=newest; $tests"
 check "MIN_KUBERNETES allows an older one" 0 'from path' "export MIN_KUBERNETES=1.34; $tests"
-check "PREBUILT disables a source" 1 'needs Go 1.26' "export PREBUILT=conda; $demo"
+check "PREBUILT disables a source" 1 'needs Go 1.27' "export PREBUILT=conda; $demo"
 control_plane assets 1.31 assets
 check "KUBEBUILDER_ASSETS comes first" 0 '(from assets.*){3}' "export KUBEBUILDER_ASSETS=assets; $demo"
 control_plane .cache/tools/bin 1.34 path
@@ -184,7 +184,7 @@ stand_in bin/micromamba 'exit 1'
 stand_in bin/setup-envtest 'exit 1'
 stand_in bin/go 'echo "go: downloading a module" >&2
 case $1 in
-  env) echo go1.26.0 ;;
+  env) echo go1.27.0 ;;
   build) while [ "$1" != -o ]; do shift; done; cp "../../../compiled/${2##*/}" "$2" ;;
 esac'
 check "failed downloads fall back to Go" 0 '(from go.*){3}' "exec 2> log; $demo"

@@ -1,9 +1,9 @@
 module fencedlock.dev/tests/gitops
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/google/cel-go v0.29.2
+	cel.dev/cel-go v0.33.5
 	github.com/yuin/gopher-lua v1.1.2
 	sigs.k8s.io/yaml v1.6.0
 )
