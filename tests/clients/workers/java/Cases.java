@@ -13,7 +13,6 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
@@ -23,7 +22,7 @@ import java.util.concurrent.FutureTask;
 import javax.sql.DataSource;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 
-/** The base of the tests that need Java's own API. Each public method of a subclass is a case of test_java.py. It must compile on Java 8. */
+/** The base of the tests that need Java's own API. Each public method of a subclass is a case of test_java.py. */
 abstract class Cases {
     static final String LOCK = "test/report";
     /** Always free, as after it has expired. */
@@ -124,7 +123,7 @@ abstract class Cases {
                 rows.add((row.getString(1) + " " + row.getString(2)).trim());
             }
         }
-        assertEquals(Arrays.asList(expected), rows);
+        assertEquals(List.of(expected), rows);
     }
 
     /** Returns the first value of its result, if it has one. */
@@ -153,7 +152,7 @@ abstract class Cases {
                 return null;
             }).get();
         } catch (ExecutionException failed) {
-            throw failed.getCause() instanceof Exception ? (Exception) failed.getCause() : failed;
+            throw failed.getCause() instanceof Exception own ? own : failed;
         }
     }
 

@@ -1,5 +1,4 @@
 import com.zaxxer.hikari.HikariDataSource;
-import dev.fencedlock.Fence;
 import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.Fences;
 import dev.fencedlock.Ledger;
@@ -21,13 +20,12 @@ public final class Charge {
 
     private Charge() {}
 
-    @SuppressWarnings("try")
     public static void main(String[] args) throws Exception {
         try (HikariDataSource pool = new HikariDataSource()) {
             pool.setJdbcUrl(System.getenv("DATABASE_URL"));
             pool.setMaximumPoolSize(1);
             Fences fences = new Fences(new FencedDataSource(pool));
-            try (Fence fence = fences.hold("test/payments", INVOICE, Charge::lock)) {
+            try (var _ = fences.hold("test/payments", INVOICE, Charge::lock)) {
                 if (args.length == 0) {
                     Ledger ledger = fences.ledger(System.getenv("SCHEMA"), System.getenv("TABLE"));
                     Ledger.WorkItem item = Ledger.WorkItem.named(INVOICE).withKey("charge-" + INVOICE, Duration.ofHours(1));

@@ -14,7 +14,6 @@ import java.sql.Connection;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -121,7 +120,7 @@ public final class EndingCases extends Cases {
         assertEquals(true, Thread.interrupted());
 
         fences.hold(LOCK, key, Waiting.of(this::acquire)).close();
-        assertEquals(Arrays.asList("acquired"), events);
+        assertEquals(List.of("acquired"), events);
     }
 
     public void anEndOutsideATransactionReleasesTheLockAlthoughThePoolIsFull() throws Exception {
@@ -141,7 +140,7 @@ public final class EndingCases extends Cases {
             fence.close();
             return null;
         }).get(30, TimeUnit.SECONDS);
-        assertEquals(Arrays.asList("released"), events);
+        assertEquals(List.of("released"), events);
     }
 
     public void aCallbackLockThatHasExpiredBeforeItsTakeIsAcquiredAgain() throws Exception {
@@ -158,12 +157,11 @@ public final class EndingCases extends Cases {
         };
 
         fences.hold(LOCK, key, lock, () -> events.add("task"));
-        assertEquals(Arrays.asList("locked", "locked", "task"), events);
+        assertEquals(List.of("locked", "locked", "task"), events);
     }
 
     public void aFutureInheritsTheHoldAndItsPoolsThreadDoesNot() throws Exception {
-        ExecutorService threads = Fence.inheriting(Executors.newSingleThreadExecutor());
-        closeLater((AutoCloseable) threads::shutdown);
+        ExecutorService threads = closeLater(Fence.inheriting(Executors.newSingleThreadExecutor()));
         Fence fence = hold(key);
         CompletableFuture.runAsync(write("first stage"), threads).thenRunAsync(write("second stage"), threads).join();
         takeOver(key);
@@ -186,7 +184,7 @@ public final class EndingCases extends Cases {
 
         fences.hold(LOCK, key, Waiting.of(closeable)).close();
         fences.hold(LOCK, key, Waiting.of(callback), () -> events.add("task"));
-        assertEquals(Arrays.asList("acquired", "acquired", "task"), events);
+        assertEquals(List.of("acquired", "acquired", "task"), events);
     }
 
     public void anAdapterWaitsUnlessItOnlyTries() throws Exception {
@@ -202,12 +200,12 @@ public final class EndingCases extends Cases {
 
     public void aReadLockIsRejectedAndItsWriteLockIsNot() throws Exception {
         RReadWriteLock redisson = Worker.Redis.CLIENT.getReadWriteLock(key);
-        for (Lock shared : Arrays.asList(new ReentrantReadWriteLock().readLock(), new StampedLock().asReadLock(), redisson.readLock())) {
+        for (Lock shared : List.of(new ReentrantReadWriteLock().readLock(), new StampedLock().asReadLock(), redisson.readLock())) {
             assertContains("a shared lock has several owners", assertThrows(IllegalArgumentException.class, () -> JdkLocks.of(shared)));
         }
         assertContains("a shared lock has several owners", assertThrows(IllegalArgumentException.class, () -> RedissonLocks.of(redisson.readLock())));
 
-        for (Lock exclusive : Arrays.asList(new ReentrantReadWriteLock().writeLock(), new StampedLock().asWriteLock(), redisson.writeLock())) {
+        for (Lock exclusive : List.of(new ReentrantReadWriteLock().writeLock(), new StampedLock().asWriteLock(), redisson.writeLock())) {
             fences.hold(LOCK, key, JdkLocks.of(exclusive)).close();
         }
     }

@@ -11,7 +11,6 @@ import java.sql.SQLException;
 import java.sql.Savepoint;
 import java.sql.Statement;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.Callable;
 import javax.sql.DataSource;
@@ -69,7 +68,7 @@ public final class JdbcCases extends Cases {
         Connection connection = source.getConnection();
         Statement statement = connection.createStatement();
         PreparedStatement prepared = connection.prepareStatement(insert("prepared"), Statement.RETURN_GENERATED_KEYS);
-        List<Callable<Object>> calls = Arrays.asList(
+        List<Callable<Object>> calls = List.of(
             () -> connection instanceof PGConnection && ((PGConnection) connection).getCopyAPI() != null,
             () -> connection instanceof com.mysql.cj.jdbc.JdbcConnection,
             () -> prepared instanceof org.postgresql.PGStatement,

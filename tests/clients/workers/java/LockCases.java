@@ -10,7 +10,6 @@ import java.io.IOException;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Semaphore;
@@ -42,7 +41,7 @@ public final class LockCases extends Cases {
     }
 
     public void aCallbackMayLockSeveralKeys() throws Exception {
-        assertLost(() -> fences.hold(LOCK, Arrays.asList("0" + key, key), Runnable::run, () -> {
+        assertLost(() -> fences.hold(LOCK, List.of("0" + key, key), Runnable::run, () -> {
             takeOver(key);
             return execute(dataSource, insert("stale"));
         }));
@@ -86,7 +85,7 @@ public final class LockCases extends Cases {
         });
         execute(dataSource, insert("held"));
         fence.close();
-        assertEquals(Arrays.asList("acquired", "released", "acquired", "released"), events);
+        assertEquals(List.of("acquired", "released", "acquired", "released"), events);
         assertRows("held " + fence.claim());
     }
 
@@ -104,7 +103,7 @@ public final class LockCases extends Cases {
             fences.hold(LOCK, key, lock, () -> execute(dataSource, insert("re-entered")));
             return Fence.current().get().claim();
         });
-        assertEquals(Arrays.asList("locked", "locked", "task", "locked"), events);
+        assertEquals(List.of("locked", "locked", "task", "locked"), events);
         assertRows("re-entered " + outer + "\n" + claim);
     }
 
@@ -120,7 +119,7 @@ public final class LockCases extends Cases {
         } catch (TimeoutException busy) {
             events.add("callback");
         }
-        assertEquals(Arrays.asList("closeable", "callback"), events);
+        assertEquals(List.of("closeable", "callback"), events);
         assertThrows(IllegalMonitorStateException.class, () -> fences.hold(LOCK, key, work -> {
             work.run();
             throw new IllegalMonitorStateException("expired");
@@ -143,14 +142,14 @@ public final class LockCases extends Cases {
         CallbackLock<RuntimeException> wrapping = work -> {
             throw new UnsupportedOperationException(assertThrows(Exception.class, work::run));
         };
-        for (CallbackLock<RuntimeException> lock : Arrays.asList(retrying, wrapping)) {
+        for (CallbackLock<RuntimeException> lock : List.of(retrying, wrapping)) {
             assertThrows(LostOwnershipException.class, () -> fences.hold(LOCK, key, lock, () -> {
                 events.add("task");
                 takeOver(key);
                 return execute(dataSource, insert("stale"));
             }));
         }
-        assertEquals(Arrays.asList("task", "task"), events);
+        assertEquals(List.of("task", "task"), events);
         assertRows();
     }
 
@@ -159,7 +158,7 @@ public final class LockCases extends Cases {
         Fence idle = fences.hold(LOCK, key, () -> () -> events.add("released"));
         execute(pool, "select 1");
         assertContains("no statement was checked in the hold of " + LOCK, assertThrows(NothingCheckedException.class, idle::close));
-        assertEquals(Arrays.asList("released"), events);
+        assertEquals(List.of("released"), events);
         assertThrows(NothingCheckedException.class, () -> fences.hold(LOCK, key, Runnable::run, () -> null));
         assertThrows(IOException.class, () -> fences.hold(LOCK, key, Runnable::run, LockCases::fail));
 

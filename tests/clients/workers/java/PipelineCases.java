@@ -10,7 +10,6 @@ import java.sql.Statement;
 import java.sql.Timestamp;
 import java.sql.Types;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.Callable;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
@@ -21,7 +20,7 @@ public final class PipelineCases extends Cases {
     private static final int EXECUTIONS = 8;
 
     public void resultsAndErrorsAreTheDriversOwn() throws Exception {
-        for (String mode : Arrays.asList("extended", "extendedForPrepared", "simple")) {
+        for (String mode : List.of("extended", "extendedForPrepared", "simple")) {
             List<String> expected = outcomes(closeLater(connect(mode)));
 
             Fence fence = hold(key);
@@ -90,7 +89,7 @@ public final class PipelineCases extends Cases {
         PreparedStatement bytes = connection.prepareStatement("select encode(?, 'hex')");
         Timestamp time = new Timestamp(0);
 
-        List<Callable<Object>> calls = Arrays.asList(
+        List<Callable<Object>> calls = List.of(
             () -> rows(plain.executeQuery("select '{\"a\": 1}'::jsonb ? 'a'")),
             () -> plain.execute("select 1") + " " + rows(plain.getResultSet()) + " " + plain.getMoreResults() + " " + plain.getUpdateCount(),
             () -> plain.execute(insert("plain")) + " " + plain.getUpdateCount() + " " + plain.getMoreResults() + " " + plain.getUpdateCount(),

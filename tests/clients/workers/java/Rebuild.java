@@ -1,5 +1,4 @@
 import com.zaxxer.hikari.HikariDataSource;
-import dev.fencedlock.Fence;
 import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.Fences;
 import dev.fencedlock.RedissonLocks;
@@ -17,7 +16,6 @@ import org.redisson.config.Config;
 public final class Rebuild {
     private Rebuild() {}
 
-    @SuppressWarnings("try")
     public static void main(String[] args) throws Exception {
         String id = args[0];
         Config config = new Config();
@@ -30,7 +28,7 @@ public final class Rebuild {
             RLock lock = redisson.getLock("report:" + id);
             if (args.length == 1) {
                 DataSource dataSource = new FencedDataSource(hikari);
-                try (Fence fence = new Fences(dataSource).hold("test/impatient", id, RedissonLocks.of(lock))) {
+                try (var _ = new Fences(dataSource).hold("test/impatient", id, RedissonLocks.of(lock))) {
                     rebuild(dataSource, id);
                 }
             } else {

@@ -35,6 +35,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Deque;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
@@ -60,7 +61,7 @@ import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 import org.springframework.jdbc.core.JdbcTemplate;
 
-/** Runs the commands of tests/clients/README.md with the Java library and HikariCP. It must compile on Java 8. */
+/** Runs the commands of tests/clients/README.md with the Java library and HikariCP. */
 public class Worker {
     static final Duration LEASE = Duration.ofMinutes(10);
     /** The logging framework would drop the level of a logger that nothing refers to. */
@@ -83,13 +84,9 @@ public class Worker {
     }
 
     /** An open hold. ShedLock's is closed through its own lock. */
-    private static final class Open {
-        final Optional<Fence> fence;
-        final AutoCloseable lock;
-
+    private record Open(Optional<Fence> fence, AutoCloseable lock) {
         Open(AutoCloseable lock) {
-            fence = lock instanceof Fence ? Optional.of((Fence) lock) : Fence.current();
-            this.lock = lock;
+            this(lock instanceof Fence fence ? Optional.of(fence) : Fence.current(), lock);
         }
     }
 
@@ -207,15 +204,11 @@ public class Worker {
     private static String url(String[] words) {
         String driver = words[1].substring(words[1].lastIndexOf('-') + 1);
         String address = "://127.0.0.1:" + words[2] + "/" + words[3];
-        switch (driver) {
-            case "h2":
-                return "jdbc:h2:mem:" + UUID.randomUUID();
-            case "mariadb":
-            case "mysql":
-                return "jdbc:" + driver + address + "?sslMode=DISABLED&user=" + words[3];
-            default:
-                return "jdbc:postgresql" + address + "?user=shop&password=shop&sslmode=disable&prepareThreshold=" + (words[5].equals("pgbouncer") ? 0 : 5);
-        }
+        return switch (driver) {
+            case "h2" -> "jdbc:h2:mem:" + UUID.randomUUID();
+            case "mariadb", "mysql" -> "jdbc:" + driver + address + "?sslMode=DISABLED&user=" + words[3];
+            default -> "jdbc:postgresql" + address + "?user=shop&password=shop&sslmode=disable&prepareThreshold=" + (words[5].equals("pgbouncer") ? 0 : 5);
+        };
     }
 
     /** Sets {@link #dataSource} and {@link #fences}. {@code takes} is null unless the guard's calls have a separate address. */
@@ -231,7 +224,7 @@ public class Worker {
         List<String> options = new ArrayList<>(Arrays.asList(words).subList(6, words.length));
         HikariDataSource takes = null;
         if (!options.isEmpty() && options.get(0).matches("[0-9]+")) {
-            takes = pool(url.replace(":" + words[2] + "/", ":" + options.remove(0) + "/"), 1);
+            takes = pool(url.replace(":" + words[2] + "/", ":" + options.removeFirst() + "/"), 1);
             resources.push(takes);
         }
 
@@ -291,9 +284,7 @@ public class Worker {
                 holds.pop().lock.close();
                 return null;
             case "fail":
-                try (AutoCloseable hold = holds.pop().lock) {
-                    // The compiler warns of a resource that is not used.
-                    Objects.requireNonNull(hold);
+                try (var _ = holds.pop().lock) {
                     return execute(words[1]);
                 }
             case "begin":
@@ -347,8 +338,7 @@ public class Worker {
                 return null;
             case "spawn-hold":
                 spawned = Fence.propagate(() -> {
-                    try (AutoCloseable hold = hold(words[1], words[2], words[3])) {
-                        Objects.requireNonNull(hold);
+                    try (var _ = hold(words[1], words[2], words[3])) {
                         return execute(words[4]);
                     }
                 });
@@ -389,39 +379,27 @@ public class Worker {
         Duration ttl = seconds.isEmpty() ? null : Duration.parse("PT" + seconds + "S");
         Ledger.WorkItem item = Ledger.WorkItem.named(name).withKey(key.isEmpty() ? null : key, ttl).withRequest("{\"cents\": 42}");
         Ledger.Performed result = ledger.perform(item, this::sendRequest);
-        switch (result.kind()) {
-            case NOW:
-                return "now " + result.outcome().state().name().toLowerCase(Locale.ROOT) + " " + result.outcome().answer();
-            case BEFORE:
-                return "before " + result.outcome().answer();
-            default:
-                return "unsettled " + result.attempt().number();
-        }
+        return switch (result.kind()) {
+            case NOW -> "now " + result.outcome().state().name().toLowerCase(Locale.ROOT) + " " + result.outcome().answer();
+            case BEFORE -> "before " + result.outcome().answer();
+            case UNSETTLED -> "unsettled " + result.attempt().number();
+        };
     }
 
     private Ledger.Outcome sendRequest(Ledger.Attempt attempt) throws IOException {
         output.println("ok\tcall " + attempt.number() + " " + Objects.toString(attempt.key(), "-"));
         String[] words = input.readLine().split("\t", -1);
-        switch (words[0]) {
-            case "confirmed":
-                return Ledger.Outcome.confirmed(words[1]);
-            case "failed":
-                return Ledger.Outcome.failed(words[1]);
-            case "unknown":
-                return Ledger.Outcome.unknown(words[1]);
-            case "nothing":
-                return null;
-            default:
-                throw new IOException(words[1]);
-        }
+        return switch (words[0]) {
+            case "confirmed" -> Ledger.Outcome.confirmed(words[1]);
+            case "failed" -> Ledger.Outcome.failed(words[1]);
+            case "unknown" -> Ledger.Outcome.unknown(words[1]);
+            case "nothing" -> null;
+            default -> throw new IOException(words[1]);
+        };
     }
 
     private static String decode(String hex) {
-        byte[] bytes = new byte[hex.length() / 2];
-        for (int index = 0; index < bytes.length; index++) {
-            bytes[index] = (byte) Integer.parseInt(hex.substring(2 * index, 2 * index + 2), 16);
-        }
-        return new String(bytes, StandardCharsets.UTF_8);
+        return new String(HexFormat.of().parseHex(hex), StandardCharsets.UTF_8);
     }
 
     private Object driverCommand(String[] words) throws Exception {
@@ -492,7 +470,7 @@ public class Worker {
                 return fences.hold(name, key, RedissonLocks.of(Redis.CLIENT.getLock(key), Duration.ZERO, LEASE));
             case "several":
                 RLock[] locks = Arrays.stream(key.split(",")).distinct().map(Redis.CLIENT::getLock).toArray(RLock[]::new);
-                return fences.hold(name, Arrays.asList(key.split(",")), RedissonLocks.of(Redis.CLIENT.getMultiLock(locks), Duration.ZERO, LEASE));
+                return fences.hold(name, List.of(key.split(",")), RedissonLocks.of(Redis.CLIENT.getMultiLock(locks), Duration.ZERO, LEASE));
             case "remote":
             case "remote-reentrant":
                 return fences.hold(name, key, new RemoteLock());

@@ -54,7 +54,7 @@ final class Drivers {
         if (status == null) {
             status = read(connection, MYSQL, "getSession", "getServerSession", "getStatusFlags");
         }
-        return status instanceof Integer ? (Integer) status : 0;
+        return status instanceof Integer flags ? flags : 0;
     }
 
     /** Follows the getters from the driver's own connection. Null if the driver is another one, or its version lacks them. */

@@ -2,7 +2,6 @@ package dev.fencedlock;
 
 import java.sql.SQLException;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -20,23 +19,9 @@ public final class Fence implements AutoCloseable {
     private static final ThreadLocal<List<Fence>> CURRENT = ThreadLocal.withInitial(CopyOnWriteArrayList::new);
 
     /** A key of a FencedLock. */
-    static final class Target {
-        final String name;
-        final String key;
-
-        Target(String name, String key) {
-            this.name = name;
-            this.key = Objects.requireNonNull(key, "key");
-        }
-
-        @Override
-        public boolean equals(Object other) {
-            return other instanceof Target && Objects.equals(name, ((Target) other).name) && key.equals(((Target) other).key);
-        }
-
-        @Override
-        public int hashCode() {
-            return Objects.hash(name, key);
+    record Target(String name, String key) {
+        Target {
+            Objects.requireNonNull(key, "key");
         }
     }
 
@@ -105,21 +90,21 @@ public final class Fence implements AutoCloseable {
      * @throws InvalidClaimException unless it is one whole checked claim of that lock
      */
     public static Fence forwarded(String lock, String claim) {
-        return fromElsewhere(Collections.singletonList(Hold.fromElsewhere(Claims.requireForwarded(lock, claim, false), true)));
+        return fromElsewhere(List.of(Hold.fromElsewhere(Claims.requireForwarded(lock, claim, false), true)));
     }
 
     /** Like {@link #forwarded}, but accepts any claim of the lock. Use it only if triggers guard the tables, because they refuse a truncated one. */
     public static Fence forwardedToTriggers(String lock, String claim) {
-        return fromElsewhere(Collections.singletonList(Hold.fromElsewhere(Claims.requireForwarded(lock, claim, true), true)));
+        return fromElsewhere(List.of(Hold.fromElsewhere(Claims.requireForwarded(lock, claim, true), true)));
     }
 
     private static Fence fromElsewhere(List<Hold> holds) {
-        return new Fence(holds, outcome -> {}, null, new AtomicBoolean());
+        return new Fence(holds, _ -> {}, null, new AtomicBoolean());
     }
 
     /** This thread's innermost fence, for code such as a ShedLock task that did not open it. */
     public static Optional<Fence> current() {
-        return inUse(CURRENT.get()).stream().reduce((outer, inner) -> inner);
+        return inUse(CURRENT.get()).stream().reduce((_, inner) -> inner);
     }
 
     /** Binds this thread's claims to a task for another thread. Its writes are checked even after the hold has ended cleanly. */
@@ -197,7 +182,7 @@ public final class Fence implements AutoCloseable {
 
     /** Restarts each key's {@code keyRetention}, or throws {@link LostOwnershipException}. It does not extend the application's lock. */
     public void extend() throws SQLException {
-        if (holds.get(0).target == null) {
+        if (holds.getFirst().target == null) {
             throw new IllegalStateException("only a fence from Fences.hold has a key to extend");
         }
         Hold.refuseIfLost(holds);
@@ -229,12 +214,12 @@ public final class Fence implements AutoCloseable {
     }
 
     private ForeignTransaction transactionOf(SqlRunner sql) throws SQLException {
-        if (holds.get(0).target == null) {
+        if (holds.getFirst().target == null) {
             throw new IllegalStateException("only a fence from Fences.hold knows its database, and can check a transaction");
         }
         Scope scope = scopeOfHolds(holds).plus(scopeOf(siblings));
         Hold.refuseIfLost(scope.holds);
-        return new ForeignTransaction(holds.get(0).server, scope, sql);
+        return new ForeignTransaction(holds.getFirst().server, scope, sql);
     }
 
     /** Keeps the claim, but not the lock, on this thread until the result is closed. Use it for writes that follow the hold, such as an ORM's flush. */
@@ -253,7 +238,7 @@ public final class Fence implements AutoCloseable {
     private Fence keep() {
         Object transaction = new Object();
         holds.forEach(hold -> hold.keepFor(transaction));
-        Fence retained = new Fence(holds, outcome -> holds.forEach(hold -> hold.stopKeepingFor(transaction)), null, isComplete);
+        Fence retained = new Fence(holds, _ -> holds.forEach(hold -> hold.stopKeepingFor(transaction)), null, isComplete);
         if (claim().isEmpty()) {
             // With fencing off there is no claim to keep, and a simulated loss must end with its hold.
             retained.siblings.remove(retained);
@@ -320,8 +305,8 @@ public final class Fence implements AutoCloseable {
     /** Like {@link #scope}, for a statement. A task that runs one during a hold may be abandoned work of it, so it stays checked. */
     static Scope scopeOfStatement() {
         List<Fence> fences = CURRENT.get();
-        if (fences instanceof Inheritance) {
-            ((Inheritance) fences).untilCleanEnd.removeIf(fence -> !fence.hasEndedCleanly());
+        if (fences instanceof Inheritance inheritance) {
+            inheritance.untilCleanEnd.removeIf(fence -> !fence.hasEndedCleanly());
         }
         return scope();
     }
@@ -349,8 +334,8 @@ public final class Fence implements AutoCloseable {
     /** Leaves out the fences that this context has only until their holds have ended cleanly. */
     private static List<Fence> inUse(List<Fence> fences) {
         List<Fence> kept = new ArrayList<>(fences);
-        if (fences instanceof Inheritance) {
-            kept.removeIf(fence -> ((Inheritance) fences).untilCleanEnd.contains(fence) && fence.hasEndedCleanly());
+        if (fences instanceof Inheritance inheritance) {
+            kept.removeIf(fence -> inheritance.untilCleanEnd.contains(fence) && fence.hasEndedCleanly());
         }
         kept.removeIf(fence -> fence.endsWithCleanHold && fence.holds.stream().allMatch(Hold::hasReleasedTransactions));
         return kept;

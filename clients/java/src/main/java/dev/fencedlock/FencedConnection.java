@@ -4,7 +4,6 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
@@ -74,7 +73,7 @@ final class FencedConnection {
 
     /** Runs one statement. After a COMMIT or ROLLBACK in SQL text, the next transaction must not get the claims of this one. */
     Object execute(String sql, Statement statement, Pipeline pipeline, Transactions.Work<Object> call) throws SQLException {
-        return executeBatch(Fence.scopeOfStatement(), Collections.singletonList(sql), statement, isExposed ? null : pipeline, () -> {
+        return executeBatch(Fence.scopeOfStatement(), List.of(sql), statement, isExposed ? null : pipeline, () -> {
             try {
                 if (transaction.isUsed() && SqlText.commits(sql)) {
                     checkReads();
@@ -96,13 +95,13 @@ final class FencedConnection {
                 unfenced.review(own.unfencedHolds(), String.join("\n;", sql), isLocal);
             }
 
-            boolean isRead = sql.size() == 1 && defersRead(own, outer) && session().isRead(sql.get(0));
+            boolean isRead = sql.size() == 1 && defersRead(own, outer) && session().isRead(sql.getFirst());
             Scope scope = isRead ? read(own, outer) : use(own, outer, () -> sql.stream().anyMatch(SqlText::isWrite));
             if (session == null) {
                 return call.run();
             }
             try {
-                return isRead ? session.read(scope, sql.get(0), call) : session.execute(scope, !own.claims.isEmpty(), sql, statement, pipeline, call);
+                return isRead ? session.read(scope, sql.getFirst(), call) : session.execute(scope, !own.claims.isEmpty(), sql, statement, pipeline, call);
             } catch (SQLException error) {
                 throw classify(error);
             }
@@ -139,16 +138,12 @@ final class FencedConnection {
 
     /** Runs the connection's {@code commit}, {@code rollback}, {@code setAutoCommit} or {@code close}. */
     Object control(String method, Object[] args, Transactions.Work<Object> call) throws SQLException {
-        switch (method) {
-            case "close":
-                return close(call);
-            case "setAutoCommit":
-                return inTurn(() -> (Boolean) args[0] ? leaveManualMode(call) : begin(call));
-            case "rollback":
-                return inTurn(() -> args == null ? end(false, call) : session == null ? call.run() : session.rollbackToSavepoint(call));
-            default:
-                return inTurn(() -> end(true, call));
-        }
+        return switch (method) {
+            case "close" -> close(call);
+            case "setAutoCommit" -> inTurn(() -> (Boolean) args[0] ? leaveManualMode(call) : begin(call));
+            case "rollback" -> inTurn(() -> args == null ? end(false, call) : session == null ? call.run() : session.rollbackToSavepoint(call));
+            default -> inTurn(() -> end(true, call));
+        };
     }
 
     /** Turns a guard's refusal into {@link LostOwnershipException}, and makes sure that its transaction cannot commit. */
@@ -315,8 +310,11 @@ final class FencedConnection {
 
     private Session session() throws SQLException {
         if (session == null) {
-            Server server = Server.of(connection);
-            session = server == Server.POSTGRES ? new PostgresSession(connection) : server == Server.MYSQL ? new MySqlSession(connection) : Session.UNFENCED;
+            session = switch (Server.of(connection)) {
+                case POSTGRES -> new PostgresSession(connection);
+                case MYSQL -> new MySqlSession(connection);
+                case OTHER -> Session.UNFENCED;
+            };
         }
         return session;
     }

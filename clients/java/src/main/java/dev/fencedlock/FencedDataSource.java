@@ -49,8 +49,8 @@ public final class FencedDataSource implements DataSource, AutoCloseable {
     public void close() throws SQLException {
         spares.closeIdle();
         try {
-            if (pool instanceof AutoCloseable) {
-                ((AutoCloseable) pool).close();
+            if (pool instanceof AutoCloseable closeable) {
+                closeable.close();
             }
         } catch (Exception error) {
             throw new SQLException("the pool was not closed", error);

@@ -3,7 +3,6 @@ package dev.fencedlock;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.Collections;
 import java.util.HashSet;
 import java.util.Optional;
 import java.util.Set;
@@ -30,7 +29,7 @@ public final class FencedLockProvider implements LockProvider {
 
     /** Uses the database and the {@link Fencing} of {@code fences}. */
     public FencedLockProvider(String name, Fences fences, LockProvider provider) {
-        this(name, fences, provider, Collections.emptySet());
+        this(name, fences, provider, Set.of());
     }
 
     private FencedLockProvider(String name, Fences fences, LockProvider provider, Set<String> unfencedTasks) {

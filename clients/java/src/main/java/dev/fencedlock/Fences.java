@@ -3,7 +3,6 @@ package dev.fencedlock;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -125,14 +124,14 @@ public final class Fences {
         }
 
         Optional<Fence> fence = Optional.empty();
-        while (!fence.isPresent()) {
+        while (fence.isEmpty()) {
             String floor = guard.floor(name);
             long token = lock.acquire().orElseThrow(() -> NotAcquiredException.ofLock(name));
             try {
                 fence = guard.takeOrdered(name, floor, token, holder)
-                    .map(claim -> open(take, Collections.singletonList(Hold.ordered(take.missing.get(0), claim, guard)), lock::release));
+                    .map(claim -> open(take, List.of(Hold.ordered(take.missing.getFirst(), claim, guard)), lock::release));
             } finally {
-                if (!fence.isPresent()) {
+                if (fence.isEmpty()) {
                     releaseUnused(lock::release);
                 }
             }
@@ -152,7 +151,7 @@ public final class Fences {
 
         Take take = newTake(name, one(key)).withoutReentry().prepare(false);
         Optional<List<Hold>> taken = Optional.empty();
-        while (!taken.isPresent()) {
+        while (taken.isEmpty()) {
             taken = take.attempt();
         }
         guard.endHold(taken.get(), false);
@@ -177,7 +176,7 @@ public final class Fences {
     }
 
     private static List<String> one(String key) {
-        return Collections.singletonList(Objects.requireNonNull(key, "key"));
+        return List.of(Objects.requireNonNull(key, "key"));
     }
 
     private Take newTake(String name, Collection<String> keys) {
@@ -192,9 +191,9 @@ public final class Fences {
             try {
                 do {
                     fence = take.attempt().map(holds -> open(take, holds, unlock));
-                } while (!fence.isPresent() && isOwned.run());
+                } while (fence.isEmpty() && isOwned.run());
             } finally {
-                if (!fence.isPresent()) {
+                if (fence.isEmpty()) {
                     releaseUnused(unlock);
                 }
             }

@@ -11,31 +11,22 @@ public enum Fencing {
 
     /** Parses the property {@code fencedlock.fencing}. Null and "" mean on. Booleans are accepted, because YAML reads {@code off} as false. */
     public static Fencing parse(String property) {
-        switch (property == null ? "" : property) {
-            case "":
-            case "on":
-            case "true":
-                return ON;
-            case "off":
-            case "false":
-                return OFF;
-            default:
-                throw new IllegalArgumentException(String.format(INVALID, property) + ". So must the property fencedlock.fencing");
-        }
+        return switch (property) {
+            case "", "on", "true" -> ON;
+            case null -> ON;
+            case "off", "false" -> OFF;
+            default -> throw new IllegalArgumentException(INVALID.formatted(property) + ". So must the property fencedlock.fencing");
+        };
     }
 
     /** The value of the environment variable, or this one if the variable is empty. */
     Fencing unlessOverridden() {
         String variable = System.getenv().getOrDefault("FENCEDLOCK_FENCING", "");
-        switch (variable) {
-            case "":
-                return this;
-            case "on":
-                return ON;
-            case "off":
-                return OFF;
-            default:
-                throw new IllegalArgumentException(String.format(INVALID, variable));
-        }
+        return switch (variable) {
+            case "" -> this;
+            case "on" -> ON;
+            case "off" -> OFF;
+            default -> throw new IllegalArgumentException(INVALID.formatted(variable));
+        };
     }
 }

@@ -23,13 +23,9 @@ final class Guard {
     private static final String OFF_HINT = "For tests and development, set FENCEDLOCK_FENCING=off";
 
     /** The words with which a routine has answered, and the kind of its server. */
-    static final class Answer {
-        final String[] words;
-        final Server server;
-
+    record Answer(String[] words, Server server) {
         Answer(String text, Server server) {
-            words = String.valueOf(text).split(" ");
-            this.server = server;
+            this(String.valueOf(text).split(" "), server);
         }
     }
 
@@ -45,11 +41,11 @@ final class Guard {
 
     /** {@code ticket} may be null for a waiting lock. The answer is "taken MODE NEED CLAIM", "refused TICKET", "busy" or "crossed". */
     Answer beginHold(Fence.Target target, String ticket, boolean isWaiting, List<String> pairs) throws SQLException {
-        String[] arguments = {target.key, ticket, isWaiting ? "1" : "0", String.join(",", pairs)};
-        Answer answer = beginHold(target.name, connections.newLimit(target.name), arguments);
+        String[] arguments = {target.key(), ticket, isWaiting ? "1" : "0", String.join(",", pairs)};
+        Answer answer = beginHold(target.name(), connections.newLimit(target.name()), arguments);
 
         // The take must wait for a transaction, which is no wait for a connection.
-        return answer.words[0].equals("blocked") ? beginHold(target.name, TimeLimit.NONE, arguments) : answer;
+        return answer.words[0].equals("blocked") ? beginHold(target.name(), TimeLimit.NONE, arguments) : answer;
     }
 
     private Answer beginHold(String name, TimeLimit limit, String[] arguments) throws SQLException {
@@ -68,14 +64,14 @@ final class Guard {
 
     /** Frees the keys for waiting locks, and answers "MODE STATE". It throws nothing, because the work may be committed. */
     Answer endHold(List<Hold> holds, boolean hasSucceeded) {
-        String name = holds.get(0).lock;
+        String name = holds.getFirst().lock;
         String claims = holds.stream().map(hold -> hold.claim).collect(Collectors.joining("\n"));
         try {
             // Transactions that wait for the lock may have all connections, so this call has a limit outside a transaction too.
             return ask(name, new TimeLimit(name), Postgres.endHold(name), MySql.END_HOLD, claims, hasSucceeded ? "1" : "0");
         } catch (SQLException | RuntimeException unanswered) {
             Log.warnOnce("the end of a hold of " + name + " did not reach the guard, so its leftover work stays checked");
-            return new Answer(ENFORCED + " unknown", holds.get(0).server);
+            return new Answer(ENFORCED + " unknown", holds.getFirst().server);
         }
     }
 
@@ -196,8 +192,8 @@ final class Guard {
             throw new SQLFeatureNotSupportedException("MySQL does not support ordered tokens: use hold with `epochs: Database`");
         }
         List<String> all = new ArrayList<>(Arrays.asList(arguments));
-        all.add(0, name);
-        return new Answer(value(connection, mySql, 0, all.toArray(new String[0])), server);
+        all.addFirst(name);
+        return new Answer(value(connection, mySql, 0, all.toArray(String[]::new)), server);
     }
 
     /** The driver sends the three statements in one message. */

@@ -1,5 +1,6 @@
 package dev.fencedlock;
 
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
@@ -32,7 +33,7 @@ public final class GuardMigration {
 
     /** Like {@link #sql(String)}. {@code workerRole} is a further role that may take keys, or "". */
     public static String sql(String name, String workerRole) {
-        try (Scanner template = new Scanner(GuardMigration.class.getResourceAsStream("guard.sql"), "UTF-8")) {
+        try (Scanner template = new Scanner(GuardMigration.class.getResourceAsStream("guard.sql"), StandardCharsets.UTF_8)) {
             return template.useDelimiter("\\A").next().replace("@lock@", Hex.ofText(name)).replace("@worker_role@", Hex.ofText(workerRole));
         }
     }

@@ -20,15 +20,7 @@ public final class HazelcastLocks {
         return new Adapter(lock, () -> lock.tryLockAndGetFence(wait.toMillis(), TimeUnit.MILLISECONDS));
     }
 
-    private static final class Adapter implements OrderedLock {
-        private final FencedLock lock;
-        private final LongSupplier lockAndGetFence;
-
-        Adapter(FencedLock lock, LongSupplier lockAndGetFence) {
-            this.lock = lock;
-            this.lockAndGetFence = lockAndGetFence;
-        }
-
+    private record Adapter(FencedLock lock, LongSupplier lockAndGetFence) implements OrderedLock {
         @Override
         public OptionalLong acquire() {
             long token = lockAndGetFence.getAsLong();

@@ -40,7 +40,7 @@ final class Hold {
     private volatile boolean isLost;
 
     private Hold(Fence.Target target, String claim, boolean isForwarded, Server server, Guard guard, String mode, boolean isInTest) {
-        lock = target == null ? claim.substring(0, claim.indexOf('=')) : target.name;
+        lock = target == null ? claim.substring(0, claim.indexOf('=')) : target.name();
         this.target = target;
         this.claim = claim;
         this.isForwarded = isForwarded;
@@ -51,7 +51,7 @@ final class Hold {
     }
 
     static Hold taken(Fence.Target target, String claim, Server server, Guard guard, String mode, boolean isInTest) {
-        warnIfRemoved(target.name, mode);
+        warnIfRemoved(target.name(), mode);
         return new Hold(target, claim, false, server, guard, mode, isInTest);
     }
 
@@ -161,7 +161,7 @@ final class Hold {
             hold.throwIfLost();
         }
         for (Hold hold : holds) {
-            if (hold.target != null && PendingLoss.consume(hold.lock, hold.target.key)) {
+            if (hold.target != null && PendingLoss.consume(hold.lock, hold.target.key())) {
                 hold.isLost = true;
                 hold.throwIfLost();
             }

@@ -30,7 +30,7 @@ final class HoldEnd implements Fence.Ending {
     public void run(Fence.Outcome ofWork) {
         outcome = ofWork;
         // Each statement carries the claims of all keys.
-        boolean isIdle = !holds.isEmpty() && holds.get(0).isIdle();
+        boolean isIdle = !holds.isEmpty() && holds.getFirst().isIdle();
 
         Exception unreleased = null;
         RuntimeException unchecked = null;
@@ -50,7 +50,7 @@ final class HoldEnd implements Fence.Ending {
             if (requiresCheck) {
                 throw new NothingCheckedException(NothingCheckedException.message(name));
             }
-            holds.get(0).warnIfIdle();
+            holds.getFirst().warnIfIdle();
         }
     }
 
@@ -82,7 +82,7 @@ final class HoldEnd implements Fence.Ending {
         if (holds.isEmpty()) {
             return;
         }
-        boolean hasDeferredReads = holds.get(0).defersReads;
+        boolean hasDeferredReads = holds.getFirst().defersReads;
         holds.forEach(hold -> hold.defersReads = false);
         state = tellGuard();
         surroundings.keepClaim(isIdle);
@@ -98,7 +98,7 @@ final class HoldEnd implements Fence.Ending {
     }
 
     private ClaimState tellGuard() {
-        Hold first = holds.get(0);
+        Hold first = holds.getFirst();
         boolean isLostInTest = holds.stream().anyMatch(Hold::isLost);
         // The guard of an ordered token does not tell how a hold has ended.
         ClaimState told = first.claim.isEmpty() ? ClaimState.OPTIONAL : ClaimState.REQUIRED;
@@ -106,7 +106,7 @@ final class HoldEnd implements Fence.Ending {
         if (first.hasKey()) {
             // An interrupt would keep the call from getting its connection.
             boolean wasInterrupted = Thread.interrupted();
-            String[] words = first.guard.endHold(holds, outcome != Fence.Outcome.FAILED && !isLostInTest).words;
+            String[] words = first.guard.endHold(holds, outcome != Fence.Outcome.FAILED && !isLostInTest).words();
             if (wasInterrupted) {
                 Thread.currentThread().interrupt();
             }
@@ -129,8 +129,8 @@ final class HoldEnd implements Fence.Ending {
         }
 
         if (unreleased != null) {
-            RuntimeException error = unreleased instanceof RuntimeException
-                ? (RuntimeException) unreleased
+            RuntimeException error = unreleased instanceof RuntimeException own
+                ? own
                 : new IllegalStateException("the lock of " + name + " was not released: " + unreleased, unreleased);
             if (unchecked != null) {
                 error.addSuppressed(unchecked);

@@ -12,7 +12,6 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -20,10 +19,10 @@ import java.util.Set;
 /** The proxy for a connection, or for an object through which it can write. It hands the calls that need a claim to a {@link FencedConnection}. */
 final class JdbcProxy implements InvocationHandler {
     /** An application may cast to the driver's interfaces. Spring's would lead its own code past the proxy. */
-    private static final ClassValue<Set<Class<?>>> INTERFACES = new ClassValue<Set<Class<?>>>() {
+    private static final ClassValue<Set<Class<?>>> INTERFACES = new ClassValue<>() {
         @Override
         protected Set<Class<?>> computeValue(Class<?> type) {
-            Set<Class<?>> found = new LinkedHashSet<>(type.getSuperclass() == null ? Collections.emptySet() : get(type.getSuperclass()));
+            Set<Class<?>> found = new LinkedHashSet<>(type.getSuperclass() == null ? Set.of() : get(type.getSuperclass()));
             for (Class<?> direct : type.getInterfaces()) {
                 if (Modifier.isPublic(direct.getModifiers()) && !direct.getName().startsWith("org.springframework.")) {
                     found.add(direct);
@@ -69,15 +68,15 @@ final class JdbcProxy implements InvocationHandler {
 
     static Connection withoutProxy(Connection connection) {
         Object handler = Proxy.isProxyClass(connection.getClass()) ? Proxy.getInvocationHandler(connection) : null;
-        return handler instanceof JdbcProxy ? (Connection) ((JdbcProxy) handler).target : connection;
+        return handler instanceof JdbcProxy proxy ? (Connection) proxy.target : connection;
     }
 
     private Object newProxy() {
         // JDBC's interface is first, so that the methods which the driver repeats count as JDBC's.
-        Set<Class<?>> interfaces = new LinkedHashSet<>(Collections.singleton(type));
+        Set<Class<?>> interfaces = new LinkedHashSet<>(Set.of(type));
         interfaces.addAll(INTERFACES.get(target.getClass()));
         try {
-            return Proxy.newProxyInstance(target.getClass().getClassLoader(), interfaces.toArray(new Class<?>[0]), this);
+            return Proxy.newProxyInstance(target.getClass().getClassLoader(), interfaces.toArray(Class<?>[]::new), this);
         } catch (IllegalArgumentException inaccessible) {
             return Proxy.newProxyInstance(JdbcProxy.class.getClassLoader(), new Class<?>[] {type}, this);
         }
@@ -109,49 +108,42 @@ final class JdbcProxy implements InvocationHandler {
             }
             return call(method, args);
         }
-        switch (method.getName()) {
-            case "equals":
-                return self == args[0];
-            case "hashCode":
-                return System.identityHashCode(self);
-            case "unwrap":
-                if (args[0] != null && ((Class<?>) args[0]).isAssignableFrom(type)) {
-                    return self;
-                }
-                connection.claimForDriver();
-                return call(method, args);
-            case "addBatch":
-                call(method, args);
-                // A prepared statement is listed twice, because its end precedes its next start.
-                if (args != null || batch.size() < 2) {
-                    batch.add(sql(args));
-                }
-                batchScope = batchScope.plus(Fence.scope());
-                connection.addToBatch();
-                return null;
-            case "clearBatch":
+        return switch (method.getName()) {
+            case "equals" -> self == args[0];
+            case "hashCode" -> System.identityHashCode(self);
+            case "unwrap" -> unwrap(method, args);
+            case "addBatch" -> addBatch(method, args);
+            case "clearBatch" -> {
                 forgetBatch();
-                return call(method, args);
-            case "executeBatch":
-            case "executeLargeBatch":
-                return executeBatch(method, args);
-            case "execute":
-            case "executeQuery":
-            case "executeUpdate":
-            case "executeLargeUpdate":
-                return connection.execute(sql(args), (Statement) target, pipeline, () -> call(method, args));
-            case "insertRow":
-            case "updateRow":
-            case "deleteRow":
-                return connection.execute(SqlText.ROW_CHANGE, null, null, () -> call(method, args));
-            case "commit":
-            case "rollback":
-            case "setAutoCommit":
-            case "close":
-                return type == Connection.class ? connection.control(method.getName(), args, () -> call(method, args)) : call(method, args);
-            default:
-                return call(method, args);
+                yield call(method, args);
+            }
+            case "executeBatch", "executeLargeBatch" -> executeBatch(method, args);
+            case "execute", "executeQuery", "executeUpdate", "executeLargeUpdate" ->
+                connection.execute(sql(args), (Statement) target, pipeline, () -> call(method, args));
+            case "insertRow", "updateRow", "deleteRow" -> connection.execute(SqlText.ROW_CHANGE, null, null, () -> call(method, args));
+            case "commit", "rollback", "setAutoCommit", "close" ->
+                type == Connection.class ? connection.control(method.getName(), args, () -> call(method, args)) : call(method, args);
+            default -> call(method, args);
+        };
+    }
+
+    private Object unwrap(Method method, Object[] args) throws SQLException {
+        if (args[0] instanceof Class<?> wanted && wanted.isAssignableFrom(type)) {
+            return self;
         }
+        connection.claimForDriver();
+        return call(method, args);
+    }
+
+    private Object addBatch(Method method, Object[] args) throws SQLException {
+        call(method, args);
+        // A prepared statement is listed twice, because its end precedes its next start.
+        if (args != null || batch.size() < 2) {
+            batch.add(sql(args));
+        }
+        batchScope = batchScope.plus(Fence.scope());
+        connection.addToBatch();
+        return null;
     }
 
     /** A driver discards a batch that fails. So must a failed check, or the statement's next user would send those rows too. */
@@ -226,17 +218,12 @@ final class JdbcProxy implements InvocationHandler {
     }
 
     private boolean isWrite(String method, Object[] args) {
-        switch (method) {
-            case "insertRow":
-            case "updateRow":
-            case "deleteRow":
-                return true;
-            case "unwrap":
-                // The last that the proxies see of a COPY.
-                return type == Connection.class && ((Class<?>) args[0]).getName().startsWith("org.postgresql.");
-            default:
-                return method.startsWith("execute") && SqlText.isWrite(sql(args));
-        }
+        return switch (method) {
+            case "insertRow", "updateRow", "deleteRow" -> true;
+            // The last that the proxies see of a COPY.
+            case "unwrap" -> type == Connection.class && ((Class<?>) args[0]).getName().startsWith("org.postgresql.");
+            default -> method.startsWith("execute") && SqlText.isWrite(sql(args));
+        };
     }
 
     private void forgetBatch() {
@@ -245,7 +232,7 @@ final class JdbcProxy implements InvocationHandler {
     }
 
     private String sql(Object[] args) {
-        return args != null && args[0] instanceof String ? (String) args[0] : preparedSql;
+        return args != null && args[0] instanceof String sql ? sql : preparedSql;
     }
 
     private Object call(Method method, Object[] args) throws SQLException {

@@ -1,14 +1,13 @@
 package dev.fencedlock;
 
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 
 /** Adapts a distributed {@link Lock}, such as one from Spring Integration's {@code LockRegistry}, for {@link Fences#hold}. It rejects a read lock. */
 public final class JdkLocks {
-    private static final List<String> SHARED_LOCKS = Arrays.asList(
+    private static final List<String> SHARED_LOCKS = List.of(
         "java.util.concurrent.locks.ReentrantReadWriteLock$ReadLock", "java.util.concurrent.locks.StampedLock$ReadLockView", "org.redisson.RedissonReadLock");
 
     private JdkLocks() {}

@@ -3,7 +3,6 @@ package dev.fencedlock;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.SQLTransactionRollbackException;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -16,7 +15,9 @@ final class KeyOrder {
     private static final int MAX_EARLIER_KEYS = 16;
     private static final int MAX_REMEMBERED = 10_000;
     private static final String SERIALIZATION_FAILURE = "40001";
-    private static final Set<List<Fence.Target>> ORDERS = ConcurrentHashMap.newKeySet();
+    private static final Set<Order> ORDERS = ConcurrentHashMap.newKeySet();
+
+    private record Order(Fence.Target first, Fence.Target second) {}
 
     private KeyOrder() {}
 
@@ -25,20 +26,20 @@ final class KeyOrder {
         return last(earlier)
             .filter(hold -> Claims.isChecked(hold.claim))
             .map(hold -> "fencedlock " + Stream.of(hold.target, wanted).map(KeyOrder::digest).sorted().collect(Collectors.joining()))
-            .collect(Collectors.toList());
+            .toList();
     }
 
     /** Remembers the order of these keys, and tells whether this process has used the opposite one. */
     static boolean reversesAnOrder(List<Hold> earlier, List<Fence.Target> wanted) {
-        List<List<Fence.Target>> orders = last(earlier)
-            .flatMap(hold -> wanted.stream().filter(target -> !target.equals(hold.target)).map(target -> Arrays.asList(hold.target, target)))
-            .collect(Collectors.toList());
+        List<Order> orders = last(earlier)
+            .flatMap(hold -> wanted.stream().filter(target -> !target.equals(hold.target)).map(target -> new Order(hold.target, target)))
+            .toList();
         if (ORDERS.size() > MAX_REMEMBERED) {
             ORDERS.clear();
         }
 
         ORDERS.addAll(orders);
-        return orders.stream().anyMatch(order -> ORDERS.contains(Arrays.asList(order.get(1), order.get(0))));
+        return orders.stream().anyMatch(order -> ORDERS.contains(new Order(order.second, order.first)));
     }
 
     static SQLException crossed(String name) {
@@ -56,6 +57,6 @@ final class KeyOrder {
     }
 
     private static String digest(Fence.Target target) {
-        return Hex.ofSha256(target.name + "=" + target.key).substring(0, 24);
+        return Hex.ofSha256(target.name() + "=" + target.key()).substring(0, 24);
     }
 }

@@ -2,15 +2,15 @@ package dev.fencedlock;
 
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.util.Arrays;
-import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /** The databases that are known to have the routine that checks a lock's claims. A hold may also use others, which have no guard for it. */
 final class KnownGuards {
     private static final int MAX_REMEMBERED = 10_000;
-    private static final Set<List<String>> PLACES = ConcurrentHashMap.newKeySet();
+    private static final Set<Place> PLACES = ConcurrentHashMap.newKeySet();
+
+    private record Place(String url, String lock) {}
 
     private KnownGuards() {}
 
@@ -40,7 +40,7 @@ final class KnownGuards {
     }
 
     /** On MySQL, one routine checks all locks. */
-    private static List<String> place(Connection connection, String lock) throws SQLException {
-        return Arrays.asList(connection.getMetaData().getURL(), Server.of(connection) == Server.MYSQL ? "" : lock);
+    private static Place place(Connection connection, String lock) throws SQLException {
+        return new Place(connection.getMetaData().getURL(), Server.of(connection) == Server.MYSQL ? "" : lock);
     }
 }

@@ -9,7 +9,6 @@ import io.fabric8.kubernetes.client.dsl.Resource;
 import io.fabric8.kubernetes.client.dsl.base.ResourceDefinitionContext;
 import java.time.Instant;
 import java.time.OffsetDateTime;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.logging.Logger;
 
@@ -21,24 +20,7 @@ public final class LeaseGrant {
     private static final ResourceDefinitionContext FENCED_LOCKS = new ResourceDefinitionContext.Builder()
         .withGroup("fencedlock.dev").withVersion("v1alpha1").withKind("FencedLock").withPlural("fencedlocks").withNamespaced(true).build();
 
-    private static final class Term {
-        final String holder;
-        final String leaseUid;
-        final Integer transitions;
-        final Instant acquired;
-
-        Term(String holder, String leaseUid, Integer transitions, Instant acquired) {
-            this.holder = holder;
-            this.leaseUid = leaseUid;
-            this.transitions = transitions;
-            this.acquired = acquired;
-        }
-
-        boolean isSameAs(Term other) {
-            return Objects.equals(holder, other.holder) && Objects.equals(leaseUid, other.leaseUid)
-                && Objects.equals(transitions, other.transitions) && Objects.equals(acquired, other.acquired);
-        }
-    }
+    private record Term(String holder, String leaseUid, Integer transitions, Instant acquired) {}
 
     private final Resource<GenericKubernetesResource> lock;
     private final long epoch;
@@ -116,7 +98,7 @@ public final class LeaseGrant {
             lock.get("status", record, "term", "leaseUid"),
             lock.get("status", record, "term", "leaseTransitions"),
             acquired == null ? null : OffsetDateTime.parse(acquired).toInstant());
-        return term.isSameAs(own) && (pod == null || pod.isEmpty() || POD_UID.isEmpty() || pod.equals(POD_UID));
+        return term.equals(own) && (pod == null || pod.isEmpty() || POD_UID.isEmpty() || pod.equals(POD_UID));
     }
 
     /** Empty if the object cannot be read at the moment. */

@@ -250,7 +250,7 @@ public final class Ledger {
         Hold.refuseIfLost(scope.holds);
         scope.markChecked();
         String lock = scope.holds.stream().map(hold -> hold.lock).findFirst().orElse("this ledger");
-        String sql = String.format(template, quote(schema) + "." + quote(table + "_" + function), ITEM);
+        String sql = template.formatted(quote(schema) + "." + quote(table + "_" + function), ITEM);
         try {
             return commitWhenReadmitted(lock, connection -> row(connection, sql, item, String.join("\n", scope.claims), arguments));
         } catch (SQLException error) {

@@ -78,7 +78,7 @@ final class LockCallback<T> {
         }
         try {
             Optional<Fence> fence = take.run();
-            wasOvertaken = !fence.isPresent();
+            wasOvertaken = fence.isEmpty();
             opened = fence.orElse(null);
             result = wasOvertaken ? null : opened.closeAfter(task);
         } catch (Exception | Error error) {

@@ -13,7 +13,7 @@ public class LostOwnershipException extends SQLNonTransientException {
 
     /** Whether an error is this exception or wraps it, as Spring and Hibernate do. It also recognises a refusal from the unwrapped driver. */
     public static boolean isCauseOf(Throwable error) {
-        return error instanceof SQLException && isRefusal((SQLException) error) || error != null && isCauseOf(error.getCause());
+        return error instanceof SQLException jdbc && isRefusal(jdbc) || error != null && isCauseOf(error.getCause());
     }
 
     /** Turns a guard's refusal into this exception, and returns any other error unchanged. */
@@ -27,10 +27,9 @@ public class LostOwnershipException extends SQLNonTransientException {
     /** The refusal behind the error of any driver, or null. */
     static LostOwnershipException find(Throwable error) {
         for (Throwable cause = error; cause != null; cause = cause.getCause()) {
-            SQLException jdbc = cause instanceof SQLException ? (SQLException) cause : new SQLException(cause.getMessage(), sqlState(cause), cause);
-            SQLException classified = classify(jdbc);
-            if (classified instanceof LostOwnershipException) {
-                return (LostOwnershipException) classified;
+            SQLException jdbc = cause instanceof SQLException own ? own : new SQLException(cause.getMessage(), sqlState(cause), cause);
+            if (classify(jdbc) instanceof LostOwnershipException refusal) {
+                return refusal;
             }
         }
         return null;
@@ -38,8 +37,8 @@ public class LostOwnershipException extends SQLNonTransientException {
 
     /** Null if it has none. R2DBC's and Vert.x's errors have the method {@code getSqlState}. */
     static String sqlState(Throwable error) {
-        if (error instanceof SQLException) {
-            return ((SQLException) error).getSQLState();
+        if (error instanceof SQLException jdbc) {
+            return jdbc.getSQLState();
         }
         try {
             return String.valueOf(error.getClass().getMethod("getSqlState").invoke(error));

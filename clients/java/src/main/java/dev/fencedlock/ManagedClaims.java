@@ -1,6 +1,5 @@
 package dev.fencedlock;
 
-import java.util.Collections;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -8,7 +7,7 @@ import java.util.concurrent.ConcurrentHashMap;
 /** The claims of one data source in the open transactions of a {@link ManagedTransactions}. */
 final class ManagedClaims {
     /** The changes of an ORM that cannot be asked. */
-    static final Set<Object> ASSUMED_CHANGES = ClassPath.HAS_ORM ? Collections.singleton(ManagedTransactions.CHANGED_DATA) : Collections.emptySet();
+    static final Set<Object> ASSUMED_CHANGES = ClassPath.HAS_ORM ? Set.of(ManagedTransactions.CHANGED_DATA) : Set.of();
 
     /** Null if the data source has none. */
     private final ManagedTransactions manager;

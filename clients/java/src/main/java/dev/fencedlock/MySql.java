@@ -7,8 +7,6 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
-import java.util.Arrays;
-import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -16,9 +14,9 @@ import java.util.regex.Pattern;
 /** The statements and error codes of MySQL and MariaDB. The guard's own SQLSTATEs are those of {@link Postgres}. */
 final class MySql {
     /** A user without privileges on a missing procedure gets 1370. */
-    static final List<Integer> NO_GUARD = Arrays.asList(1049, 1305, 1370);
+    static final List<Integer> NO_GUARD = List.of(1049, 1305, 1370);
     /** The server, and not only the transaction, is read-only. */
-    static final List<Integer> READ_ONLY = Arrays.asList(1290, 1836);
+    static final List<Integer> READ_ONLY = List.of(1290, 1836);
     /** These commit themselves, and fail inside a transaction. */
     static final String TICKET = "call fencedlock.ticket(?)";
     static final String BEGIN_HOLD = "call fencedlock.begin_hold(?, ?, ?, ?, ?)";
@@ -53,7 +51,7 @@ final class MySql {
 
     /** A multiplexing proxy does not see that {@code enter} sets the claim. After a SET, it lends the server connection to no other client. */
     static void pin(Connection connection) throws SQLException {
-        Transactions.execute(connection, setClaim(Collections.emptySet()));
+        Transactions.execute(connection, setClaim(Set.of()));
     }
 
     private static String enter(Set<String> claims) {
@@ -89,7 +87,7 @@ final class MySql {
     /** True if the lock's guard enforces checked transactions. It then refuses a claim with the epoch 0, and does not count that. It sets the claim. */
     static boolean checksTransactions(Connection connection, String lock) throws SQLException {
         try {
-            tryEnter(connection, Collections.singleton(lock + "=0@0-0000000000000000-checked"));
+            tryEnter(connection, Set.of(lock + "=0@0-0000000000000000-checked"));
             return false;
         } catch (SQLException error) {
             if (!LostOwnershipException.isCauseOf(error)) {

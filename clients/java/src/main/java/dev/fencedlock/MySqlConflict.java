@@ -1,7 +1,6 @@
 package dev.fencedlock;
 
 import java.sql.SQLException;
-import java.util.Collections;
 import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -22,8 +21,7 @@ final class MySqlConflict {
      * @param marksFresh false for a connection that never tries
      */
     static LostOwnershipException explain(LostOwnershipException refusal, Set<String> claims, SqlRunner sql, boolean marksFresh) {
-        Throwable cause = refusal.getCause();
-        if (claims.isEmpty() || !(cause instanceof SQLException) || !MySql.isFenceChanged((SQLException) cause)) {
+        if (claims.isEmpty() || !(refusal.getCause() instanceof SQLException cause) || !MySql.isFenceChanged(cause)) {
             return refusal;
         }
 
@@ -45,6 +43,6 @@ final class MySqlConflict {
     }
 
     private static String literal(String text) {
-        return MySql.literal(Collections.singleton(text));
+        return MySql.literal(Set.of(text));
     }
 }

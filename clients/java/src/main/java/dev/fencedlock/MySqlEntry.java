@@ -27,13 +27,13 @@ final class MySqlEntry {
     /** Null unless the connection may belong to a transaction manager's transaction. */
     private OpenTransaction managed;
     /** The claims whose keys the open transaction has locked. */
-    private volatile Set<String> entered = Collections.emptySet();
+    private volatile Set<String> entered = Set.of();
     /** The claims that are known to be no younger than its snapshot. */
-    private Set<String> fresh = Collections.emptySet();
+    private Set<String> fresh = Set.of();
     /** The error of its last call of {@code enter}, which has not ended it. */
     private SQLException failure;
     /** The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that. */
-    private Set<String> tablesLockedUnder = Collections.emptySet();
+    private Set<String> tablesLockedUnder = Set.of();
     /** True once a SET has done what {@link MySql#pin} does. */
     private boolean isPinned;
 
@@ -79,7 +79,7 @@ final class MySqlEntry {
                 forget();
             }
             if (!tablesLockedUnder.isEmpty() && sql.stream().anyMatch(text -> UNLOCK_TABLES.matcher(text).find())) {
-                tablesLockedUnder = Collections.emptySet();
+                tablesLockedUnder = Set.of();
             }
         }
     }
@@ -136,12 +136,12 @@ final class MySqlEntry {
 
     /** The next statement enters again. */
     void forget() {
-        entered = Collections.emptySet();
+        entered = Set.of();
     }
 
     void endTransaction() {
         forget();
-        fresh = Collections.emptySet();
+        fresh = Set.of();
         failure = null;
     }
 

@@ -4,7 +4,6 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
-import java.util.Collections;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -23,13 +22,13 @@ final class MySqlSession implements Session {
     private final Connection connection;
     private final MySqlEntry entry;
     private volatile boolean mayHaveClaim;
-    private volatile Set<String> lastClaims = Collections.emptySet();
+    private volatile Set<String> lastClaims = Set.of();
     /** Null until a checked claim needs it. */
     private Boolean hasEnter;
     /** The claims from elsewhere that {@link #examine} has accepted. */
     private final Set<String> examined = new HashSet<>();
     /** These two describe the open transaction. */
-    private Set<String> markedClaims = Collections.emptySet();
+    private Set<String> markedClaims = Set.of();
     private volatile LostOwnershipException refusal;
 
     MySqlSession(Connection connection) {
@@ -57,7 +56,7 @@ final class MySqlSession implements Session {
     public Object read(Scope scope, String sql, Transactions.Work<Object> call) throws SQLException {
         throwIfAborted();
         // The session may have the claim of an earlier transaction.
-        setClaim(Collections.emptySet());
+        setClaim(Set.of());
         if (isGuarded()) {
             entry.noteRead(scope, sql);
         }
@@ -101,7 +100,7 @@ final class MySqlSession implements Session {
 
     @Override
     public void endTransaction() {
-        markedClaims = Collections.emptySet();
+        markedClaims = Set.of();
         refusal = null;
         entry.endTransaction();
     }
@@ -143,7 +142,7 @@ final class MySqlSession implements Session {
     /** The next borrower may bypass the proxies, so the claim must be gone before the connection returns to the pool. */
     @Override
     public void removeClaim() throws SQLException {
-        String sql = MySql.setClaim(Collections.emptySet());
+        String sql = MySql.setClaim(Set.of());
         try {
             // HikariCP would send a ROLLBACK after a statement that it has seen, although this one begins no transaction.
             Transactions.execute(Drivers.isOfHikari(connection) ? connection.unwrap(Connection.class) : connection, sql);
@@ -209,7 +208,7 @@ final class MySqlSession implements Session {
 
     private boolean isGuarded() throws SQLException {
         if (hasEnter == null) {
-            hasEnter = KnownGuards.contains(connection, "", () -> MySql.tryEnter(connection, Collections.emptySet()));
+            hasEnter = KnownGuards.contains(connection, "", () -> MySql.tryEnter(connection, Set.of()));
         }
         if (!hasEnter) {
             Log.warnOnce("a hold uses a database in which its user cannot call fencedlock.enter, so those statements are not checked. "
@@ -234,7 +233,7 @@ final class MySqlSession implements Session {
         if (current.isEmpty() || current.equals(markedClaims)) {
             return false;
         }
-        markedClaims = connection.getAutoCommit() ? Collections.emptySet() : new LinkedHashSet<>(current);
+        markedClaims = connection.getAutoCommit() ? Set.of() : new LinkedHashSet<>(current);
         try {
             execute(MySql.setFreshClaim(current));
             return true;

@@ -1,6 +1,5 @@
 package dev.fencedlock;
 
-import java.util.Collections;
 import java.util.Set;
 import java.util.stream.Collectors;
 
@@ -34,6 +33,6 @@ final class MySqlSnapshot {
     }
 
     static String isFresh(String claim) {
-        return "locate(concat(x'0a', " + MySql.literal(Collections.singleton(claim)) + ", x'0a'), concat(x'0a', " + FRESH_CLAIMS + ", x'0a')) > 0";
+        return "locate(concat(x'0a', " + MySql.literal(Set.of(claim)) + ", x'0a'), concat(x'0a', " + FRESH_CLAIMS + ", x'0a')) > 0";
     }
 }

@@ -10,7 +10,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 
 /** The claims that a transaction keeps until it ends, whichever thread sends its next statement. */
 final class OpenTransaction {
@@ -99,7 +98,7 @@ final class OpenTransaction {
     }
 
     private Scope scopeOf(Predicate<Kept> isIncluded) {
-        return new Scope(null, claims.values().stream().filter(isIncluded).map(kept -> kept.hold).collect(Collectors.toList()));
+        return new Scope(null, claims.values().stream().filter(isIncluded).map(kept -> kept.hold).toList());
     }
 
     /** Returns the claims of the next statement, unless that is a {@link #read}. */
@@ -146,7 +145,7 @@ final class OpenTransaction {
     }
 
     synchronized List<Hold> sentHolds() {
-        return claims.values().stream().filter(kept -> kept.wasSent && kept.hold.target != null).map(kept -> kept.hold).collect(Collectors.toList());
+        return claims.values().stream().filter(kept -> kept.wasSent && kept.hold.target != null).map(kept -> kept.hold).toList();
     }
 
     synchronized boolean hasClaims() {

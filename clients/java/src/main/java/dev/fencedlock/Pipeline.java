@@ -8,7 +8,6 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.temporal.TemporalAccessor;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Calendar;
 import java.util.Date;
 import java.util.LinkedHashMap;
@@ -26,18 +25,10 @@ import java.util.regex.Pattern;
 final class Pipeline {
     private static final Pattern ONE_QUERY = Pattern.compile("(?i)[\\s(]*+(select|with|values|table|insert|update|delete|merge)\\b[^;]*+[\\s;]*+");
     private static final List<String> RESULT_METHODS =
-        Arrays.asList("getResultSet", "getUpdateCount", "getLargeUpdateCount", "getMoreResults", "getWarnings", "clearWarnings", "cancel");
+        List.of("getResultSet", "getUpdateCount", "getLargeUpdateCount", "getMoreResults", "getWarnings", "clearWarnings", "cancel");
 
     /** A call of a setter. */
-    private static final class Setting {
-        final Method method;
-        final Object[] args;
-
-        Setting(Method method, Object[] args) {
-            this.method = method;
-            this.args = args;
-        }
-    }
+    private record Setting(Method method, Object[] args) {}
 
     private final Statement original;
     /** By a parameter's index, or by the name of a statement's own setter. The value is null if the call cannot be repeated. */
@@ -155,10 +146,10 @@ final class Pipeline {
         Object[] copies = args.clone();
         for (int index = 0; index < copies.length; index++) {
             Object value = copies[index];
-            if (value instanceof Date) {
-                copies[index] = ((Date) value).clone();
-            } else if (value instanceof Calendar) {
-                copies[index] = ((Calendar) value).clone();
+            if (value instanceof Date date) {
+                copies[index] = date.clone();
+            } else if (value instanceof Calendar calendar) {
+                copies[index] = calendar.clone();
             } else if (!isImmutable(value)) {
                 return null;
             }

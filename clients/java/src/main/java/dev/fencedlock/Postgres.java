@@ -7,7 +7,6 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Set;
 import java.util.function.UnaryOperator;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /** Everything that is specific to PostgreSQL: statements, SQLSTATEs, and the statements that cannot carry a claim. */
@@ -33,6 +32,7 @@ final class Postgres {
     static final String READ_ONLY = "25006";
     static final String NO_TRANSACTION = "25P01";
     static final String FAILED_TRANSACTION = "25P02";
+    /** Unlike {@code List.of}, it can be asked for the null of an error without a SQLSTATE. */
     static final List<String> NO_GUARD = Arrays.asList("3F000", "42883");
 
     private static final String BLANK = "(?:\\s+|--[^\\n]*\\n|/\\*[^*]*\\*+(?:[^*/][^*]*\\*+)*/)*+";
@@ -134,12 +134,7 @@ final class Postgres {
     }
 
     static String literal(String text) {
-        StringBuffer escaped = new StringBuffer();
-        Matcher special = SPECIAL.matcher(text);
-        while (special.find()) {
-            special.appendReplacement(escaped, String.format("\\\\U%08x", special.group().codePointAt(0)));
-        }
-        return "E'" + special.appendTail(escaped) + "'";
+        return "E'" + SPECIAL.matcher(text).replaceAll(special -> "\\\\U%08x".formatted(special.group().codePointAt(0))) + "'";
     }
 
     /** False for maintenance, which writes no rows and may be unable to run in a transaction. Refuses a statement that would drop the claim. */

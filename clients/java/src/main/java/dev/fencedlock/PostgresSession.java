@@ -5,7 +5,6 @@ import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 
@@ -13,7 +12,7 @@ import java.util.Set;
 final class PostgresSession implements Session {
     private final Connection connection;
     /** The claims that the open transaction has set, and put to their guards. */
-    private Set<String> entered = Collections.emptySet();
+    private Set<String> entered = Set.of();
 
     PostgresSession(Connection connection) {
         this.connection = connection;
@@ -95,7 +94,7 @@ final class PostgresSession implements Session {
 
     @Override
     public void endTransaction() {
-        entered = Collections.emptySet();
+        entered = Set.of();
     }
 
     /** Deferred triggers run during the commit. */

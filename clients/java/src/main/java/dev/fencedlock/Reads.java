@@ -1,7 +1,5 @@
 package dev.fencedlock;
 
-import java.util.Arrays;
-import java.util.HashSet;
 import java.util.Locale;
 import java.util.Set;
 import java.util.regex.Matcher;
@@ -15,11 +13,11 @@ final class Reads {
         Pattern.compile("\\s*+(savepoint|release|show|rollback(\\s+(work|transaction))?\\s+to|set\\s+(local|transaction))\\b[^;(]*+[\\s;]*+");
     private static final Pattern CALL = Pattern.compile("([^\\s(),=<>!+*/%|&:\\[-]++)\\s*+\\(");
     /** The keywords and built-in functions that may precede a parenthesis. Any other function may write. */
-    private static final Set<String> HARMLESS = new HashSet<>(Arrays.asList((
+    private static final Set<String> HARMLESS = Set.of((
         "all and any array as between by case cast distinct else except exists filter from having in index intersect join lateral like "
         + "limit materialized not offset on or over row select some then union using values when where abs array_agg avg char coalesce concat "
         + "count date date_trunc decimal extract greatest group_concat if ifnull json_agg json_build_object jsonb_agg jsonb_build_object "
-        + "least length lower max min now nullif numeric rank round row_number string_agg substring sum timestamp to_char trim upper varchar").split(" ")));
+        + "least length lower max min now nullif numeric rank round row_number string_agg substring sum timestamp to_char trim upper varchar").split(" "));
 
     private Reads() {}
 

@@ -1,13 +1,12 @@
 package dev.fencedlock;
 
 import java.util.Collection;
-import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.Set;
 
 /** The holds under which a statement runs. It is immutable. */
 final class Scope {
-    static final Scope NONE = new Scope(null, Collections.emptySet());
+    static final Scope NONE = new Scope(null, Set.of());
 
     /** Identifies the thread, or the propagated task, that opened the fences. Null outside any fence. */
     final Object context;

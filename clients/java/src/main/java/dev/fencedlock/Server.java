@@ -11,16 +11,11 @@ enum Server {
     OTHER;
 
     static Server of(Connection connection) throws SQLException {
-        switch (String.valueOf(connection.getMetaData().getDatabaseProductName())) {
-            case "PostgreSQL":
-            case "EnterpriseDB":
-                return POSTGRES;
-            case "MySQL":
-            case "MariaDB":
-                return MYSQL;
-            default:
-                // A driver may have a name of its own for PostgreSQL. Its statements must not lose their claims.
-                return String.valueOf(connection.getMetaData().getURL()).contains(":postgresql:") ? POSTGRES : OTHER;
-        }
+        return switch (String.valueOf(connection.getMetaData().getDatabaseProductName())) {
+            case "PostgreSQL", "EnterpriseDB" -> POSTGRES;
+            case "MySQL", "MariaDB" -> MYSQL;
+            // A driver may have a name of its own for PostgreSQL. Its statements must not lose their claims.
+            default -> String.valueOf(connection.getMetaData().getURL()).contains(":postgresql:") ? POSTGRES : OTHER;
+        };
     }
 }

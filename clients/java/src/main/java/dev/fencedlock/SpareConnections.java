@@ -63,7 +63,7 @@ final class SpareConnections {
     }
 
     void closeIdle() {
-        close(spare -> true);
+        close(_ -> true);
     }
 
     /** Accepts null. */

@@ -51,17 +51,12 @@ final class SqlText {
     }
 
     private static int endOf(String mark, String sql, int start) {
-        switch (mark) {
-            case "--":
-                return endOfLine(sql, start);
-            case "/*":
-                return endOfComment(sql, start);
-            case "e'":
-            case "E'":
-                return endOfEscapeString(sql, start);
-            default:
-                return endOfQuote(sql, start, mark);
-        }
+        return switch (mark) {
+            case "--" -> endOfLine(sql, start);
+            case "/*" -> endOfComment(sql, start);
+            case "e'", "E'" -> endOfEscapeString(sql, start);
+            default -> endOfQuote(sql, start, mark);
+        };
     }
 
     private static int endOfLine(String sql, int start) {

@@ -20,7 +20,7 @@ public final class StaleSnapshotException extends LostOwnershipException {
 
     /** Whether an error is this exception or wraps it, as Spring and Hibernate do. It also recognises the refusal from the unwrapped driver. */
     public static boolean isCauseOf(Throwable error) {
-        return error instanceof SQLException && MySql.isSnapshotStale((SQLException) error) || error != null && isCauseOf(error.getCause());
+        return error instanceof SQLException jdbc && MySql.isSnapshotStale(jdbc) || error != null && isCauseOf(error.getCause());
     }
 
     @Override

@@ -1,7 +1,6 @@
 package dev.fencedlock;
 
 import java.sql.SQLException;
-import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -22,7 +21,7 @@ final class Surroundings {
         scope = Fence.scopeOfHolds(holds);
         this.managed = managed;
         managedAtStart = managed.key();
-        changesAtStart = scope.claims.isEmpty() ? Collections.emptySet() : managed.unflushedChanges();
+        changesAtStart = scope.claims.isEmpty() ? Set.of() : managed.unflushedChanges();
     }
 
     /**
@@ -35,7 +34,7 @@ final class Surroundings {
         }
         boolean isOwnThread = thread == Thread.currentThread();
         Object key = isOwnThread ? managed.key() : null;
-        Set<Object> changes = key == null ? Collections.emptySet() : managed.unflushedChanges();
+        Set<Object> changes = key == null ? Set.of() : managed.unflushedChanges();
         // A hold that has sent nothing may have worked through an ORM that the library does not know.
         boolean hasChanges = key == null ? isIdle || ClassPath.HAS_ORM : !changes.isEmpty();
         hasNewChanges = !changesAtStart.containsAll(changes);

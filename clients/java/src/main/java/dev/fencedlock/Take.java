@@ -37,12 +37,7 @@ final class Take {
 
         for (String key : new TreeSet<>(keys)) {
             Fence.Target target = new Fence.Target(name, key);
-            Optional<Hold> outer = Fence.running(target);
-            if (outer.isPresent()) {
-                running.add(outer.get());
-            } else {
-                missing.add(target);
-            }
+            Fence.running(target).ifPresentOrElse(running::add, () -> missing.add(target));
         }
     }
 
@@ -81,7 +76,7 @@ final class Take {
         try {
             for (Fence.Target target : missing) {
                 Optional<Hold> hold = takeKey(target);
-                if (!hold.isPresent()) {
+                if (hold.isEmpty()) {
                     return Optional.empty();
                 }
                 holds.add(hold.get());
@@ -96,31 +91,28 @@ final class Take {
 
     private Optional<Hold> takeKey(Fence.Target target) throws SQLException {
         // A test may run in one transaction, for which a take would wait. Its next hold of the key keeps the claim.
-        Optional<Hold> own = earlier.stream().filter(hold -> hold.target.equals(target)).reduce((first, second) -> second);
+        Optional<Hold> own = earlier.stream().filter(hold -> hold.target.equals(target)).reduce((_, later) -> later);
         if (own.isPresent() && own.get().servesTest()) {
             return own.map(Hold::again);
         }
 
         Guard.Answer answer = guard.beginHold(target, ticket, isWaiting, KeyOrder.pairs(earlier, target));
-        switch (answer.words[0]) {
-            case "taken":
-                return Optional.of(holdOf(target, answer));
-            case "refused":
-                ticket = answer.words[1];
-                return Optional.empty();
-            case "busy":
-                throw new NotAcquiredException("a transaction of the previous hold of " + name + " is still open, so the key is busy");
-            case "crossed":
-                throw KeyOrder.crossed(name);
-            default:
-                throw new SQLNonTransientException("the guard of " + name + " has answered \"" + answer.words[0] + "\": upgrade this library");
-        }
+        return switch (answer.words()[0]) {
+            case "taken" -> Optional.of(holdOf(target, answer));
+            case "refused" -> {
+                ticket = answer.words()[1];
+                yield Optional.empty();
+            }
+            case "busy" -> throw new NotAcquiredException("a transaction of the previous hold of " + name + " is still open, so the key is busy");
+            case "crossed" -> throw KeyOrder.crossed(name);
+            default -> throw new SQLNonTransientException("the guard of " + name + " has answered \"" + answer.words()[0] + "\": upgrade this library");
+        };
     }
 
     private Hold holdOf(Fence.Target target, Guard.Answer taken) {
-        Hold hold = Hold.taken(target, taken.words[3], taken.server, guard, taken.words[1], isInTest);
+        Hold hold = Hold.taken(target, taken.words()[3], taken.server(), guard, taken.words()[1], isInTest);
         // Where triggers demand the claim, a transaction that has read must keep its key, because it may still write after the hold.
-        hold.defersReads = Claims.isChecked(hold.claim) && taken.words[2].equals("optional");
+        hold.defersReads = Claims.isChecked(hold.claim) && taken.words()[2].equals("optional");
         return hold;
     }
 
@@ -141,7 +133,7 @@ final class Take {
             }
         }
 
-        if (KeyOrder.reversesAnOrder(earlier, missing) && !earlier.get(earlier.size() - 1).isEnforced()) {
+        if (KeyOrder.reversesAnOrder(earlier, missing) && !earlier.getLast().isEnforced()) {
             MustChange.report(KeyOrder.opposite(name), false);
         }
     }

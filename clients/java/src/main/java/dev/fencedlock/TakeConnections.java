@@ -4,8 +4,8 @@ import dev.fencedlock.SpareConnections.Spare;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
-import java.util.Collections;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.regex.Pattern;
 import javax.sql.DataSource;
@@ -55,7 +55,7 @@ final class TakeConnections {
             return runOn(limit.forWait(dedicated::getConnection), use);
         }
         Optional<Hikari> hikari = ClassPath.HAS_HIKARI ? Hikari.behind(application.pool()) : Optional.empty();
-        if (!hikari.isPresent()) {
+        if (hikari.isEmpty()) {
             return runInOtherPool(limit, use);
         }
 
@@ -132,7 +132,7 @@ final class TakeConnections {
     private static void rejectEnlisted(Connection connection) throws SQLException {
         boolean isEnlisted;
         try {
-            isEnlisted = Server.of(connection) == Server.MYSQL && MySql.isInTransaction(connection, Collections.emptySet());
+            isEnlisted = Server.of(connection) == Server.MYSQL && MySql.isInTransaction(connection, Set.of());
             if (!isEnlisted && !connection.getAutoCommit()) {
                 connection.commit();
             }

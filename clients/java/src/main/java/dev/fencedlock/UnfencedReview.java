@@ -3,7 +3,6 @@ package dev.fencedlock;
 import dev.fencedlock.MySqlText.Effect;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.Set;
 
@@ -59,6 +58,6 @@ final class UnfencedReview {
     }
 
     private boolean hasSnapshot() throws SQLException {
-        return MySql.isInTransaction(connection, Collections.emptySet()) && connection.getTransactionIsolation() >= Connection.TRANSACTION_REPEATABLE_READ;
+        return MySql.isInTransaction(connection, Set.of()) && connection.getTransactionIsolation() >= Connection.TRANSACTION_REPEATABLE_READ;
     }
 }
