@@ -55,16 +55,17 @@ spec:
   #
   # Other users, the owner and excepted writes leave here. The API server evaluates both conditions for every request, so each begins with the user
   # name. It answers a repeated check from the request's cache, so the owner causes only one. A probe has no exceptions.
+  # The owner evaluates each condition's fence only once, so binding it with `[value].all` would only add cost.
   matchConditions:
   - name: enrolled-and-neither-the-owner-nor-an-excepted-resource
     expression: >-
       (${probe} && request.dryRun && request.?name.orValue('') == 'fencedlock-writer-probe' ? string(object.data.user) : request.userInfo.username)
-      in [@ACCOUNTS@] && [${fence}].all(fence, !fence.name('owner:' + ${pod}).check('fence').allowed()
-      && (${probe} || !fence.name('except:' + ${target}).check('fence').allowed()))
+      in [@ACCOUNTS@] && !${fence}.name('owner:' + ${pod}).check('fence').allowed()
+      && (${probe} || !${fence}.name('except:' + ${target}).check('fence').allowed())
   - name: not-an-excepted-name
     expression: >-
-      !(request.userInfo.username in [@ACCOUNTS@] && [${fence}].exists(fence, fence.name('owner:' + ${tokensPod}).check('fence').allowed()
-      || (has(request.name) && fence.name('except:' + ${target} + request.name).check('fence').allowed())))
+      !(request.userInfo.username in [@ACCOUNTS@] && (${fence}.name('owner:' + ${tokensPod}).check('fence').allowed()
+      || (has(request.name) && ${fence}.name('except:' + ${target} + request.name).check('fence').allowed())))
   validations:
   # One response shows both that this server evaluates the policy and that it has a given revision of the Role. A response has only the first failure.
   - expression: >-
