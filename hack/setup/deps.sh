@@ -10,7 +10,8 @@ set -euo pipefail
 list_only=''
 if [ "${1:-}" = --list ]; then list_only=yes && shift; fi
 targets=("$@")
-cluster='cluster|compat' lint='lint(\.others)?( |$)'
+cluster='cluster|compat' lint='lint(\.others)?( |$)' release='dist|publish'
+clients="redis\.(extended|all)|cluster\.extended|clients|$lint"
 
 is_root() { [ "$(id -u)" = 0 ]; }
 has_postgres() { system_postgres && has psql pgbench; }
@@ -20,6 +21,12 @@ has_pgbouncer() { has pgbouncer || [ -x /usr/sbin/pgbouncer ]; }
 # Debian's package would start a server, so prometheus.sh only unpacks it.
 has_promtool() { has promtool || has apt-get dpkg; }
 has_go() { has go && go -C "$repository/hack/tools" list -m; }
+has_python() { python3 -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 15))'; }
+# usage: has_version MINIMUM COMMAND…: whether the first version that the command prints is at least the minimum.
+has_version() {
+  local found
+  found=$("${@:2}" 2>&1 | grep -Eo '[0-9]+(\.[0-9]+)*' | sed -n 1p) && has "$2" && sort --version-sort --check=quiet <<< "$1"$'\n'"$found"
+}
 
 # Prints NAME if one of the targets matches PATTERN and the check fails. usage: require NAME PATTERN CHECK…
 require() {
@@ -27,8 +34,7 @@ require() {
 }
 
 missing_packages() {
-  local postgres="demo|postgres|$cluster|campaign|clients|differential|drill|benches" node='e2e|pods|dist' release='dist|publish'
-  local clients="redis\.(extended|all)|cluster\.extended|clients|$lint"
+  local postgres="demo|postgres|$cluster|campaign|clients|differential|drill|benches" node='e2e|pods|dist'
   local mariadb="mysql|$cluster|clients|differential|drill|campaign\.(all|detection)|benches" gem
   require build-essential . has cc
   require util-linux "$postgres|$node|mysql|redis|helm" has setpriv flock
@@ -38,7 +44,6 @@ missing_packages() {
   if has_postgres > /dev/null 2>&1; then require "postgresql-$(postgres_major)-repack" 'postgres\.tools' has_repack; fi
   require pgbouncer 'test-postgres|clients' has_pgbouncer
   require redis-server "demo|redis|$cluster|campaign|clients|drill|benches" has redis-server redis-cli
-  require python3-venv "$clients|$release|test-postgres|$cluster|campaign|differential|drill|site" python3 -c 'import ensurepip, venv'
   require mariadb-server-core "$mariadb" has mariadb-install-db
   require mariadb-client-core "$mariadb" has mariadb
   require mariadb-client 'test-mysql|routine' has mariadb-dump
@@ -46,10 +51,8 @@ missing_packages() {
   # pip compiles mysqlclient with these.
   require libmariadb-dev "clients|$lint" has mariadb_config
   require pkgconf "clients|$lint" has pkg-config
-  require python3-dev "clients|$lint" has python3-config
-  require default-jdk-headless "$clients|$release|postgres\.tools" has java javac
-  require maven "$clients|$release|postgres\.tools" has mvn
-  require npm "$clients|$release|site" has node npm
+  # It compiles the oldest supported psycopg2 with this.
+  require libpq-dev 'clients\.(all|mysql)' test -e /usr/include/postgresql/libpq-fe.h
   require ruby-activerecord 'clients|test-publish' ruby -e 'require "active_record"'
   require ruby-pg clients ruby -e 'require "pg"'
   for gem in railties mysql2 sqlite3 redis; do require "ruby-$gem" clients ruby -e "gem '$gem'"; done
@@ -77,6 +80,10 @@ missing_packages() {
 missing_toolchains() {
   require Rust . has cargo
   require Go "(^| )tools|$lint|campaign|differential|e2e|dist|publish|test-(redis\.|clients|helm|gitops|$cluster|pods|benches)" has_go
+  require Python "$clients|$release|test-postgres|$cluster|campaign|differential|drill|site" has_python
+  require Java "$clients|$release|postgres\.tools" has_version 25 javac --version
+  require Maven "$clients|$release|postgres\.tools" has_version 3.10 mvn --batch-mode --version
+  require Node.js "$clients|$release|site" has_version 26 node --version
 }
 
 install() {
@@ -106,5 +113,7 @@ if [ ${#packages[@]} != 0 ]; then
 fi
 toolchains=$(missing_toolchains)
 [[ $toolchains != *Rust* ]] || echo "deps: Rust is missing. Install it with rustup." >&2
-[[ $toolchains != *Go* ]] || echo "deps: Go is missing or too old. Install Go 1.27 or later." >&2
+for required in 'Go 1.27' 'Python 3.15' 'Java 25' 'Maven 3.10' 'Node.js 26'; do
+  [[ $toolchains != *"${required% *}"* ]] || echo "deps: ${required% *} is missing or too old. Install $required or later." >&2
+done
 [ ${#packages[@]} = 0 ] && [ -z "$toolchains" ]

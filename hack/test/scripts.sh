@@ -67,8 +67,12 @@ new_machine
 stand_in bin/apt-get 'echo "$*" >> apt.log; cp bin/cc bin/redis-server; cp bin/cc bin/redis-cli; cp bin/cc bin/setpriv; cp bin/cc bin/openssl'
 check "the fast tests need only Rust" 0 '^$' 'hack/setup/deps.sh test-fast'
 check "make test needs every store" 0 'redis-server .*mariadb' "hack/setup/deps.sh --list $main_suites"
-check "but no Java, Node, Ruby or browser" 1 '^$' "hack/setup/deps.sh --list $main_suites | grep -E 'jdk|maven|npm|ruby|rubocop|chromium'"
+check "but no Java, Node, Ruby or browser" 1 '^$' "hack/setup/deps.sh --list $main_suites | grep -E 'Java|Maven|Node|ruby|rubocop|chromium'"
 check "a user gets one command" 1 'sudo apt-get install [-a-z0-9 ]*redis-server [-a-z0-9 ]*chromium .*Go is missing' hack/setup/deps.sh
+stand_in bin/node 'echo v24.11.0'
+check "an older runtime is named" 1 'Install Node.js 26 or later' 'hack/setup/deps.sh site'
+stand_in bin/node 'echo v26.0.1'
+check "the required one is not" 1 '^$' 'hack/setup/deps.sh --list site | grep Node'
 check "nothing is installed without root" 1 '^$' 'test -e apt.log'
 stand_in bin/id 'echo 0'
 check "root installs everything at once" 0 'install --yes [-a-z ]* util-linux openssl redis-server$' 'hack/setup/deps.sh bench.redis && cat apt.log'

@@ -1,5 +1,5 @@
 name: Set up the tests
-description: Installs Go, Node.js and micromamba, and restores the build caches. The make targets install the rest.
+description: Installs the languages and micromamba, and restores the build caches. The make targets install the rest.
 inputs:
   cache:
     description: The name of the cache. Jobs that build the same things share one.
@@ -10,14 +10,7 @@ runs:
     # In a container, the checkout belongs to another user.
     - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       shell: bash
-    - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
-      with:
-        go-version: "1.26"
-        cache: false
-    - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-      with:
-        node-version: 20
-        package-manager-cache: false
+    - uses: ./.github/actions/languages
     - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with:
         init-shell: none
