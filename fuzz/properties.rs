@@ -43,8 +43,7 @@ fn urls(input: &[u8]) {
     let unencoded = format!("postgresql://app:{before}{SECRET}{after}@db/shop");
     let error = url::parse(&unencoded)
         .err()
-        .map(|error| error.to_string())
-        .unwrap_or_default();
+        .map_or_default(|error| error.to_string());
     assert!(!error.contains(SECRET), "{unencoded:?}: {error}");
     assert!(
         !without_password(&unencoded).contains(SECRET),

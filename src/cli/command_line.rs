@@ -138,7 +138,7 @@ mod tests {
             let help = subcommand
                 .get_after_long_help()
                 .or_else(|| subcommand.get_after_help());
-            let help = help.map(ToString::to_string).unwrap_or_default();
+            let help = help.map_or_default(ToString::to_string);
             let (_, examples) = help
                 .split_once("Examples:\n")
                 .unwrap_or_else(|| panic!("{name} has no example"));

@@ -69,8 +69,7 @@ fn render(entry: &Entry) -> String {
 
     let number = entry
         .mysql_error()
-        .map(|number| format!(", MySQL error {number}"))
-        .unwrap_or_default();
+        .map_or_default(|number| format!(", MySQL error {number}"));
     let mut text = format!("{} ({}{number})\n\n", entry.name, entry.kind.label());
 
     let mut is_code = false;

@@ -74,7 +74,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
         return Box::pin(recover_all(args)).await;
     };
     let handle = args.cluster.lock_handle(name, args.timeout).await?;
-    recover_one(args, &handle, args.yes).await
+    Box::pin(recover_one(args, &handle, args.yes)).await
 }
 
 /// Recovers the locks of a namespace in turn. One that fails does not stop the others.
@@ -107,7 +107,7 @@ async fn recover_all(args: &Args) -> Result<u8, Failure> {
             name: name.clone(),
             timeout: args.timeout,
         };
-        match recover_one(args, &handle, true).await {
+        match Box::pin(recover_one(args, &handle, true)).await {
             Ok(0) => {}
             Ok(_) => unfinished.push(name.as_str()),
             Err(failure) => {

@@ -269,8 +269,8 @@ impl Model for Enrolment {
                 let boundary = state.boundary?;
                 let lock = state.cached_lock;
                 let is_proven = boundary.enforces && lock.is_active && state.fence == lock.epoch;
-                state.proven =
-                    Some(Some(boundary).filter(|_| is_proven && self.may_report(lock, boundary))?);
+                let is_reported = is_proven && self.may_report(lock, boundary);
+                state.proven = Some(is_reported.then_some(boundary)?);
             }
         }
         // The two operators are interchangeable.

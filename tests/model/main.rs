@@ -14,11 +14,6 @@
 //! writes do not change the state; the properties check, in every state, every write that may still be in
 //! flight. Each safety property is also checked with an injected defect, which the checker must find.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "the model's numbers are small; a panic is a bug of the model and fails the check"
-)]
-
 mod checked;
 mod enrolment;
 mod handover;

@@ -182,7 +182,7 @@ impl Model for ExternalLock {
             }
             Action::LockExpires => service.owner = None,
             Action::BackupIsMade => {
-                service.saved = Some(service.last).filter(|_| !last.service.was_restored)?;
+                service.saved = (!last.service.was_restored).then_some(service.last)?;
             }
             Action::ServiceIsRestored => {
                 (!service.was_restored).then_some(())?;

@@ -184,8 +184,7 @@ fn find_workload<'a>(
             objects
                 .unread
                 .first()
-                .map(|unread| format!(" ({unread})"))
-                .unwrap_or_default()
+                .map_or_default(|unread| format!(" ({unread})"))
         ))),
     }
 }

@@ -28,9 +28,7 @@ pub(super) struct Patch<'a> {
 
 impl Patch<'_> {
     fn operation(&self, op: &str, path: &str, value: Option<&Value>) -> String {
-        let value = value
-            .map(|value| format!("  value: {value}\n"))
-            .unwrap_or_default();
+        let value = value.map_or_default(|value| format!("  value: {value}\n"));
         format!(
             "- op: {op}\n  path: {}{path}\n{value}",
             self.facts.pod_pointer

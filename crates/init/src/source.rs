@@ -136,13 +136,11 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
         _ => None,
     };
     let name = place.file.to_string_lossy();
-    let clients = language
-        .map(|own| {
-            found
-                .clients
-                .of_file(own, name.trim_start_matches("./"), &text)
-        })
-        .unwrap_or_default();
+    let clients = language.map_or_default(|own| {
+        found
+            .clients
+            .of_file(own, name.trim_start_matches("./"), &text)
+    });
     let database = database.map(|type_| match type_ {
         DatabaseType::Postgres => GuardedDatabase::Postgres,
         DatabaseType::MySql => GuardedDatabase::MySql,

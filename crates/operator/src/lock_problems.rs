@@ -41,7 +41,7 @@ impl Collector for ProblemCollector {
         let mut metric =
             encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
         for (problem, lock, count) in series(problems, self.limit) {
-            let (namespace, name) = lock.as_ref().map(ObjectKey::parts).unwrap_or_default();
+            let (namespace, name) = lock.as_ref().map_or_default(ObjectKey::parts);
             let problem = format!("{problem:?}");
             // Prometheus gives the label `namespace` to the operator's own pod.
             let labels = [

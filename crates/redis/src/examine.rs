@@ -130,8 +130,7 @@ impl Redis {
         let grant = self
             .login()
             .await
-            .map(|user| fixes::grant(&user, &rules))
-            .unwrap_or_default();
+            .map_or_default(|user| fixes::grant(&user, &rules));
 
         Finding::limit(LimitName::CannotEnforce, detail).with_removal(
             grant,

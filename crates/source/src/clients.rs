@@ -138,9 +138,7 @@ impl StoreClients {
             .iter()
             .chain(UNGUARDED)
             .find(|(_, name)| *name == store);
-        found
-            .map(|(client, _)| Self::of(*client))
-            .unwrap_or_default()
+        found.map_or_default(|(client, _)| Self::of(*client))
     }
 
     const fn of(client: Client) -> Self {

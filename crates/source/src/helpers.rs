@@ -80,8 +80,7 @@ impl Helper {
             supertypes: scope
                 .owner
                 .as_ref()
-                .map(|_| text.supertypes(scope.owner_line.clone()))
-                .unwrap_or_default(),
+                .map_or_default(|_| text.supertypes(scope.owner_line.clone())),
         };
 
         if let Some(query) = text.query_name(at) {

@@ -56,7 +56,7 @@ pub(super) fn named(store: &str, name: &str) -> String {
 pub(super) fn of_function(store: &str, file: Option<&str>, function: &str) -> String {
     escaped(&format!(
         "{store}@{}{function}",
-        file.map(|file| format!("{file}:")).unwrap_or_default()
+        file.map_or_default(|file| format!("{file}:"))
     ))
 }
 

@@ -193,9 +193,7 @@ impl<'a> Evaluator<'a> {
                     .split(range.start + 1..range.end - 1, b',')
                     .into_iter()
                     .next();
-                first
-                    .map(|first| self.expression(file, first))
-                    .unwrap_or_default()
+                first.map_or_default(|first| self.expression(file, first))
             }
             _ if is_match(&LITERAL, bare) => self.literal(file, range),
             [b'0'..=b'9', ..] | [b'-', b'0'..=b'9', ..] => {

@@ -71,9 +71,7 @@ impl Listing {
         })?;
 
         if objects.is_empty() {
-            let scope = namespace
-                .map(|namespace| format!(" in namespace {namespace}"))
-                .unwrap_or_default();
+            let scope = namespace.map_or_default(|namespace| format!(" in namespace {namespace}"));
             return Ok(Self {
                 locks: Vec::new(),
                 notes: vec![format!("No locks found{scope}.")],

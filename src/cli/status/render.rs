@@ -205,13 +205,11 @@ fn coordinator(details: &LockDetails, now: Timestamp) -> String {
     if let Some(external) = &spec.external {
         let epochs = external
             .epochs
-            .map(|source| format!(", epochs: {source:?}"))
-            .unwrap_or_default();
+            .map_or_default(|source| format!(", epochs: {source:?}"));
         let key = external
             .key
             .as_ref()
-            .map(|pattern| format!(", key: {pattern}"))
-            .unwrap_or_default();
+            .map_or_default(|pattern| format!(", key: {pattern}"));
         return format!(
             "{} (outside Kubernetes), token {:?}{epochs}{key}",
             external.system, external.token
@@ -221,8 +219,7 @@ fn coordinator(details: &LockDetails, now: Timestamp) -> String {
     let name = spec
         .lease
         .as_ref()
-        .map(|lease| lease.name.as_str())
-        .unwrap_or_default();
+        .map_or_default(|lease| lease.name.as_str());
     match &details.lease {
         Err(explanation) => format!("Lease {name}, which cannot be read: {explanation}"),
         Ok(None) => format!("Lease {name}, which does not exist"),
@@ -254,11 +251,8 @@ fn describe_lease(
 
     let duration = lease
         .duration_seconds
-        .map(|s| format!(", lasts {s}s"))
-        .unwrap_or_default();
-    let expired = expired_at
-        .map(|at| format!(", expired {} ago", age(at, now)))
-        .unwrap_or_default();
+        .map_or_default(|s| format!(", lasts {s}s"));
+    let expired = expired_at.map_or_default(|at| format!(", expired {} ago", age(at, now)));
 
     format!("Lease {name}, {holder}{renewed}{duration}{expired}")
 }
@@ -309,8 +303,7 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
         let at = owner
             .waits_for
             .as_ref()
-            .map(|boundary| format!(" at write boundary {boundary:?}"))
-            .unwrap_or_default();
+            .map_or_default(|boundary| format!(" at write boundary {boundary:?}"));
         let explanation = find(&status.conditions, on_lock::EPOCH_ACTIVE)
             .map_or("", |condition| condition.message.as_str());
         return format!(
@@ -547,13 +540,11 @@ fn describe_writer(writer: &ObservedWriter, now: Timestamp) -> String {
     let target = writer
         .target
         .as_ref()
-        .map(|target| format!(" to {target}"))
-        .unwrap_or_default();
+        .map_or_default(|target| format!(" to {target}"));
     let last = writer
         .last_at
         .as_ref()
-        .map(|at| format!(", last {} ago", age(at.0, now)))
-        .unwrap_or_default();
+        .map_or_default(|at| format!(", last {} ago", age(at.0, now)));
 
     format!("{count} by {}{target}{last}", writer.role)
 }

@@ -332,9 +332,7 @@ fn patches(
     });
 
     let mut lines = Vec::new();
-    let mut object = declaration
-        .map(|declaration| declaration.object.clone())
-        .unwrap_or_default();
+    let mut object = declaration.map_or_default(|declaration| declaration.object.clone());
 
     for ((_, own_review, _), chosen) in groups {
         let review = own_review.given_guesses(entries);

@@ -43,10 +43,7 @@ pub(crate) fn field(fix: &Fix) -> Vec<String> {
             .collect();
     }
 
-    parse(&fix.spec)
-        .as_ref()
-        .map(first_path)
-        .unwrap_or_default()
+    parse(&fix.spec).as_ref().map_or_default(first_path)
 }
 
 fn first_path(value: &Value) -> Vec<String> {

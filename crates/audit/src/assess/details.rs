@@ -105,9 +105,7 @@ pub(super) fn summarize_boundaries(
             coverage: coverage.cloned().map(Box::new),
             keys: status.and_then(|status| status.keys),
             checked_at: status.and_then(|status| Some(status.checked_at.as_ref()?.0)),
-            refusals: status
-                .map(|status| status.refusals.clone())
-                .unwrap_or_default(),
+            refusals: status.map_or_default(|status| status.refusals.clone()),
         }
     };
 

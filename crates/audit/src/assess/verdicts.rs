@@ -158,9 +158,7 @@ pub(super) fn assess_lock(
         boundaries: summarize_boundaries(name, required, index, options.is_cluster),
         ownership: status.map(|status| Box::new(Ownership::from_status(status))),
         fencing,
-        problems: status
-            .map(|status| status.problems.clone())
-            .unwrap_or_default(),
+        problems: status.map_or_default(|status| status.problems.clone()),
         recorded_reason: status.and_then(|status| status.reason.clone()),
     });
 }
@@ -371,9 +369,7 @@ fn compare_with_status(
         let condition = find(&status.conditions, conditions::lock::COMPLIANT);
         (evaluation.verdict, evaluation.reason, evaluation.compliant) =
             (recorded, reason, Truth::False);
-        evaluation.message = condition
-            .map(|condition| condition.message.clone())
-            .unwrap_or_default();
+        evaluation.message = condition.map_or_default(|condition| condition.message.clone());
     }
 
     differs(message)

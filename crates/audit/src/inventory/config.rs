@@ -192,8 +192,7 @@ impl ConfigMaps {
                 .values
                 .iter()
                 .find(|(name, _)| name == key)
-                .map(|(_, value)| value.clone())
-                .unwrap_or_default(),
+                .map_or_default(|(_, value)| value.clone()),
         )
     }
 }

@@ -109,11 +109,7 @@ impl<'a> UndeclaredLock<'a> {
 
     /// The name, with the namespace of a Kubernetes object. `None` if it is unknown or the lock has none.
     pub(crate) fn name(&self) -> Option<String> {
-        let (_, namespace, name) = self
-            .detected
-            .first()
-            .map(|lock| identity(lock))
-            .unwrap_or_default();
+        let (_, namespace, name) = self.detected.first().map_or_default(|lock| identity(lock));
         let name = name.or_else(|| self.sites.first()?.name.as_deref())?;
         Some(namespace.map_or_else(
             || name.to_owned(),
@@ -127,8 +123,7 @@ impl<'a> UndeclaredLock<'a> {
             return self
                 .sites
                 .first()
-                .map(|site| site.api.library.to_string())
-                .unwrap_or_default();
+                .map_or_default(|site| site.api.library.to_string());
         };
 
         let patterns = || {

@@ -73,10 +73,7 @@ pub(super) fn column_headings(has_owners: bool) -> Markup {
 
 /// The namespace, class and verdict, for the data attributes that the script filters by.
 fn filter_keys(lock: &EvaluatedLock) -> [String; 3] {
-    let class = lock
-        .class
-        .map(|class| format!("{class:?}"))
-        .unwrap_or_default();
+    let class = lock.class.map_or_default(|class| format!("{class:?}"));
     [
         text(&lock.id.namespace),
         class,

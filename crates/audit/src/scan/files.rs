@@ -105,8 +105,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
 
     let mut source = options
         .patterns
-        .map(|patterns| fencedlock_source::resolve(&scans, &dependencies, patterns))
-        .unwrap_or_default();
+        .map_or_default(|patterns| fencedlock_source::resolve(&scans, &dependencies, patterns));
     drop(scans);
 
     let ambiguous = SiteDeclaration::apply(&site_declarations, &mut source.sites);

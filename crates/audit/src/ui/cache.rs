@@ -509,7 +509,7 @@ pub(super) mod tests {
     #[tokio::test]
     async fn stale_undeclared_locks_are_reported_with_their_age() {
         let (cache, _) = empty_cluster(200).await;
-        assert!(cache.evaluate().unread.is_empty());
+        assert_eq!(cache.evaluate().unread, Vec::<String>::new());
         cache
             .state
             .lock()

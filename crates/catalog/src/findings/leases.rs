@@ -70,12 +70,11 @@ impl LeaseUse {
             .owner
             .as_deref()
             .or_else(|| catalog().application_for_lease(name));
-        let owner = owner.map(|owner| format!(" ({owner})")).unwrap_or_default();
+        let owner = owner.map_or_default(|owner| format!(" ({owner})"));
 
         let since = self
             .created
-            .map(|since| format!(", was created on {}", utc_date(since)))
-            .unwrap_or_default();
+            .map_or_default(|since| format!(", was created on {}", utc_date(since)));
 
         let transitions = format!(
             ", changed owner {} {}",

@@ -83,8 +83,7 @@ fn reference_page() -> String {
             let name = lock
                 .name
                 .as_ref()
-                .map(|names| format!(" `{}`", names.all().last().unwrap()))
-                .unwrap_or_default();
+                .map_or_default(|names| format!(" `{}`", names.all().last().unwrap()));
             let when = if lock.default { "" } else { ", if enabled" };
             let order = if lock.token == Some(TokenKind::Ordered) {
                 ", with a fencing token"

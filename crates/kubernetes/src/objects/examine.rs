@@ -336,7 +336,7 @@ impl Kubernetes {
         let found = self
             .find_bypasses(resolved, operators, fences, request, true)
             .await;
-        let bypasses = found.map(|(found, _)| found).unwrap_or_default();
+        let bypasses = found.map_or_default(|(found, _)| found);
         bypasses
             .into_iter()
             .filter_map(Finding::into_advisory)

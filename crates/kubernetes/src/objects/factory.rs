@@ -48,9 +48,7 @@ impl Store for ObjectStore {
         let name = boundary.name_any();
         let spec = boundary.spec.kubernetes.clone()?;
 
-        let owners = lock
-            .map(coverage::LockOwners::from_lock)
-            .unwrap_or_default();
+        let owners = lock.map_or_default(coverage::LockOwners::from_lock);
         let input_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&owners);
 
         let client = context.client.clone();

@@ -387,8 +387,7 @@ impl NamedTargetRecord<'_> {
     ) -> Result<bool, StoreError> {
         let entry = |part: &str| {
             data.get(&format!("{}_{part}", self.boundary))
-                .map(String::as_str)
-                .unwrap_or_default()
+                .map_or_default(String::as_str)
         };
         let before = self.defaults.listed_in(entry("exempt"), entry("status"));
 

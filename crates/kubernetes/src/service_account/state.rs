@@ -211,11 +211,7 @@ impl AccountFence {
     /// Closes the fence, and adds a pod to the drain. `event_id` restarts the drain's timer.
     fn close_for(&mut self, pod: String, event_id: &str) {
         let Fence { epoch, holder } = self.activated();
-        let mut pods = self
-            .drain
-            .take()
-            .map(|drain| drain.pods)
-            .unwrap_or_default();
+        let mut pods = self.drain.take().map_or_default(|drain| drain.pods);
         pods.insert(pod);
 
         self.drain = Some(Drain {

@@ -661,10 +661,7 @@ impl Installed {
     }
 
     pub(crate) fn record(&self) -> Record {
-        self.row
-            .as_ref()
-            .map(|row| row.record.clone())
-            .unwrap_or_default()
+        self.row.as_ref().map_or_default(|row| row.record.clone())
     }
 
     /// Whether a table that is declared by name is missing. It may have another name for a moment, and its triggers.

@@ -55,7 +55,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
     // A trigger that this user cannot see would fail every write once the guard's function is gone.
     let row = GuardRow::read(session, template).await?;
     let had_transactions = row.as_ref().is_some_and(GuardRow::is_checked);
-    let recorded = row.map(|row| row.record.tables).unwrap_or_default();
+    let recorded = row.map_or_default(|row| row.record.tables);
     require_visible(session, &recorded, &own).await?;
 
     for trigger in &own {

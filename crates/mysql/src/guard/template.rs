@@ -862,9 +862,7 @@ pub(crate) fn trigger_definition(
     before: Option<&str>,
     body: &str,
 ) -> String {
-    let order = before
-        .map(|other| format!(" precedes {}", identifier(other)))
-        .unwrap_or_default();
+    let order = before.map_or_default(|other| format!(" precedes {}", identifier(other)));
     let (name, table) = (identifier(name), identifier(table));
     format!("trigger {name} before {event} on {table} for each row{order} {body}")
 }

@@ -215,7 +215,7 @@ async fn read(
 
 /// Opens the session of a round. It does not repeat the queries that failed on the session that it replaces.
 async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Session, Server)> {
-    let failures = replaced.map(Session::into_failures).unwrap_or_default();
+    let failures = replaced.map_or_default(Session::into_failures);
     let mut session = context.connect().await?;
     let server = Server::read(&mut session).await?;
 

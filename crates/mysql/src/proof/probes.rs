@@ -181,9 +181,7 @@ async fn run_probes(
 
     if !was_refused {
         // The conversion adds the remedy for a missing privilege, as after the table was renamed.
-        let cause = unclear
-            .map(|error| format!(": {}", StoreError::from(error)))
-            .unwrap_or_default();
+        let cause = unclear.map_or_default(|error| format!(": {}", StoreError::from(error)));
         let reason = format!("no probe reached the guard of {}{cause}", table.name);
         answers.add(Probe::StaleRefused, Outcome::Inconclusive(reason));
     }

@@ -237,8 +237,7 @@ fn limits(
         return boundary
             .status
             .as_ref()
-            .map(|status| status.limits.clone())
-            .unwrap_or_default();
+            .map_or_default(|status| status.limits.clone());
     };
 
     let limits = seen.findings.limits().map(|(name, limit)| api::Limit {

@@ -306,7 +306,7 @@ fn verdict_events(
     if before.verdict != after.verdict {
         let compliant = find(&after.conditions, on_lock::COMPLIANT);
         let bad = compliant.is_some_and(|c| c.status == "False");
-        let message = compliant.map(|c| c.message.as_str()).unwrap_or_default();
+        let message = compliant.map_or_default(|c| c.message.as_str());
         let note = format!(
             "{} → {}: {message}",
             verdict_name(before.verdict),
@@ -435,9 +435,7 @@ fn owner_change_event(
                 || "no owner".to_owned(),
                 |g| format!("{:?} (epoch {})", grant_holder(g), g.epoch),
             );
-            let rule = began
-                .map(|began| format!(" ({:?})", began.rule))
-                .unwrap_or_default();
+            let rule = began.map_or_default(|began| format!(" ({:?})", began.rule));
             let caveat = if owner.reason == Reason::ContainerRestarted {
                 "; its container was restarted"
             } else {

@@ -41,9 +41,7 @@ impl Refusals {
             counter: status.and_then(|status| status.guard_counter),
             unclaimed_counter: status.and_then(|status| status.unclaimed_counter),
             total: status.and_then(|status| status.refused.clone()),
-            groups: status
-                .map(|status| status.refusals.clone())
-                .unwrap_or_default(),
+            groups: status.map_or_default(|status| status.refusals.clone()),
         }
     }
 

@@ -51,8 +51,7 @@ pub(crate) fn gather(shard: &Shard, boundary: &WriteBoundary) -> Option<AccountF
         .jobs
         .proofs
         .last(boundary)
-        .map(|last| last.images.clone())
-        .unwrap_or_default();
+        .map_or_default(|last| last.images.clone());
     let lease_name = lease.as_ref().map(|lease| lease.name.as_str());
     let mut effects = external_effects(&images, lease_name);
 

@@ -331,9 +331,7 @@ impl CoverageChecks {
                 .coverage
                 .as_ref()
                 .or_else(|| boundary.status.as_ref()?.coverage.as_ref());
-            let previous_writers = previous
-                .map(|coverage| coverage.writers.clone())
-                .unwrap_or_default();
+            let previous_writers = previous.map_or_default(|coverage| coverage.writers.clone());
             let read = (reader.read)(previous_writers);
 
             let permits = Arc::clone(&self.permits);

@@ -203,8 +203,7 @@ impl Failovers {
     pub(crate) fn take_events(&self, key: &ObjectKey) -> Vec<EventDraft> {
         let mut all = self.0.lock();
         all.get_mut(key)
-            .map(|memory| std::mem::take(&mut memory.events))
-            .unwrap_or_default()
+            .map_or_default(|memory| std::mem::take(&mut memory.events))
     }
 
     /// What is known, without new readings.

@@ -59,8 +59,7 @@ pub(crate) fn block(role: Option<&str>, statement: &str) -> String {
 
 /// The statement that switches to a role for the transaction, or nothing.
 pub(crate) fn set_role(role: Option<&str>) -> String {
-    role.map(|role| format!("set local role {};", escape_identifier(role)))
-        .unwrap_or_default()
+    role.map_or_default(|role| format!("set local role {};", escape_identifier(role)))
 }
 
 /// Runs a [`block`] between statements that begin and end its transaction. Returns its error, or `None` on
@@ -185,9 +184,7 @@ pub(crate) async fn evaluate(
     Ok(
         match run(session, "begin", &block(None, &store_value), "commit").await? {
             Some(response) if response.code != SUCCESS => Err(response),
-            response => Ok(response
-                .map(|response| response.message)
-                .unwrap_or_default()),
+            response => Ok(response.map_or_default(|response| response.message)),
         },
     )
 }

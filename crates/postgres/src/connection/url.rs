@@ -42,7 +42,7 @@ pub enum UrlError {
     #[error("cannot be used: sslmode {0:?} is not one of {modes}", modes = SSL_MODES.join(", "))]
     UnknownSslMode(String),
     /// The driver rejects a parameter, and may say why.
-    #[error("cannot be used{}", .0.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default())]
+    #[error("cannot be used{}", .0.as_ref().map_or_default(|reason| format!(": {reason}")))]
     RejectedParameter(Option<String>),
     #[error(
         "names no server: add the host, or host=/run/postgresql for a socket in that directory"

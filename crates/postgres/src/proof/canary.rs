@@ -273,9 +273,9 @@ impl<'a> PostgresCanary<'a> {
     }
 
     pub(crate) fn set_claim(claim: Option<&str>) -> String {
-        claim
-            .map(|claim| format!("set local fencedlock.claim = {};", escape_literal(claim)))
-            .unwrap_or_default()
+        claim.map_or_default(|claim| {
+            format!("set local fencedlock.claim = {};", escape_literal(claim))
+        })
     }
 
     /// Precedes a statement with the worker's check, if the boundary has no other. The claim is then cleared, so that

@@ -160,8 +160,7 @@ pub fn lease_renewed(
     let since = lease
         .renew_time
         .or(lease.acquire_time)
-        .map(|at| format!(" since {at}"))
-        .unwrap_or_default();
+        .map_or_default(|at| format!(" since {at}"));
     let stopped = format!(
         "{:?} has not renewed its Lease{since}, so it has probably ended or stalled. It keeps its grant until \
          another candidate takes over: check that one is running",

@@ -132,8 +132,7 @@ fn overdue_message(counts: &Counts, table: &str, after: &str) -> String {
     let example = counts
         .example
         .as_deref()
-        .map(|item| format!(" (oldest: {:?})", shorten(item, 80)))
-        .unwrap_or_default();
+        .map_or_default(|item| format!(" (oldest: {:?})", shorten(item, 80)));
     let (operations, have) = if counts.overdue == 1 {
         ("operation", "has")
     } else {

@@ -215,8 +215,7 @@ fn not_taken_message(facts: &ExternalOwnerFacts<'_>, closed_at: Option<Epoch>) -
 
     let cause = facts
         .closed_because
-        .map(|cause| format!(" ({})", shorten(cause, 240)))
-        .unwrap_or_default();
+        .map_or_default(|cause| format!(" ({})", shorten(cause, 240)));
     format!("epoch {epoch} admits no writer{cause}: the next owner takes the fence above it")
 }
 

@@ -47,7 +47,7 @@ fn coverage(spec: &WriteBoundarySpec, writable: Vec<Writable>, guards: &[Guard])
 }
 
 fn text(list: Option<NameList>) -> String {
-    list.map(|list| list.to_string()).unwrap_or_default()
+    list.map_or_default(|list| list.to_string())
 }
 
 #[test]

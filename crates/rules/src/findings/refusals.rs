@@ -65,8 +65,7 @@ pub fn describe(group: &RefusalGroup) -> String {
     };
     let epoch = group
         .epoch
-        .map(|epoch| format!(" during epoch {epoch}"))
-        .unwrap_or_default();
+        .map_or_default(|epoch| format!(" during epoch {epoch}"));
 
     format!("{writes} {cause}{epoch}{}", by_logins(group))
 }

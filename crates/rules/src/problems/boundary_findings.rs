@@ -76,11 +76,9 @@ pub(super) struct Faults {
 impl BoundaryFindings {
     /// The findings of this process. Where it has no result yet, those in the boundary's status stay.
     pub fn new(boundary: &WriteBoundary, results: &BoundaryResults<'_>) -> Self {
-        let recorded = boundary
-            .status
-            .as_ref()
-            .map(|status| Self::recorded(status, |condition| still_applies(boundary, condition)))
-            .unwrap_or_default();
+        let recorded = boundary.status.as_ref().map_or_default(|status| {
+            Self::recorded(status, |condition| still_applies(boundary, condition))
+        });
 
         let (of_proof, accepted) = match results.evidence.seen() {
             Some(seen) => (

@@ -169,7 +169,7 @@ fn missing_boundary(lock: &FencedLock, name: &str, unlisted: &[&str]) -> Problem
     let message = format!(
         "this namespace has no WriteBoundary {name:?} that refers to this lock: create it, or remove it from \
              spec.writeBoundaries{}",
-        meant.map(typos::hint).unwrap_or_default()
+        meant.map_or_default(typos::hint)
     );
 
     let index = lock

@@ -226,8 +226,7 @@ fn walk_object(
             None => {
                 let suggestion =
                     crate::spec::typos::nearest(name, properties.keys().map(String::as_str))
-                        .map(|suggestion| format!("; did you mean {suggestion}?"))
-                        .unwrap_or_default();
+                        .map_or_default(|suggestion| format!("; did you mean {suggestion}?"));
                 errors.push(FieldError {
                     path,
                     message: format!("is not a field of this kind{suggestion}"),

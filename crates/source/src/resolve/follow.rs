@@ -139,8 +139,7 @@ impl Resolver<'_> {
         let locks = self
             .helpers
             .get(&helper.place())
-            .map(Vec::as_slice)
-            .unwrap_or_default();
+            .map_or_default(Vec::as_slice);
         let is_other_lock = |known: &Call| {
             known
                 .reaches

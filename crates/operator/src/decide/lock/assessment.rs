@@ -223,8 +223,7 @@ fn owner_unique(
         .coordinator
         .lease
         .as_ref()
-        .map(|l| l.identity)
-        .unwrap_or_default();
+        .map_or_default(|l| l.identity);
     let lease = match &observed.lease {
         // An unreadable Lease may still have an owner.
         LeaseRead::Forbidden(permission) => {

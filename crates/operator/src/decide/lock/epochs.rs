@@ -259,9 +259,7 @@ fn recorded_fence(status: &FencedLockStatus, entry: &BoundaryStatus) -> Option<T
     Some(TrustedFence {
         boundary: entry.name.clone(),
         epoch: epoch.get(),
-        holder: grant
-            .map(|grant| grant.holder.as_str().to_owned())
-            .unwrap_or_default(),
+        holder: grant.map_or_default(|grant| grant.holder.as_str().to_owned()),
     })
 }
 

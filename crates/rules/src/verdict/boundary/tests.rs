@@ -297,7 +297,7 @@ fn verdict_of(
         evidence,
         now: now(),
     });
-    assert!(!evaluation.message.is_empty());
+    assert_ne!(evaluation.message, "");
     (evaluation.verdict, evaluation.reason)
 }
 
