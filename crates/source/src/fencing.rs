@@ -111,7 +111,7 @@ impl StoreClients {
                 }
                 (
                     "Prisma",
-                    "Prisma without @prisma/adapter-pg, which needs Prisma 6.16 or later and PostgreSQL",
+                    "Prisma without @prisma/adapter-pg, which needs Prisma 6.19 or later and PostgreSQL",
                 )
             }
             // The Java library's `check` is synchronous, so it cannot use R2DBC. The Python and Rust libraries
