@@ -12,7 +12,6 @@ final class BorrowedConnections {
     private static final ThreadLocal<Set<FencedConnection>> OF_THREAD =
         ThreadLocal.withInitial(() -> Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>())));
 
-    private final Thread thread = Thread.currentThread();
     private final Set<FencedConnection> connections = OF_THREAD.get();
 
     private BorrowedConnections() {}
@@ -32,7 +31,8 @@ final class BorrowedConnections {
 
     /** Returns the set that has the connection now. */
     BorrowedConnections moveToThisThread(FencedConnection connection) {
-        if (thread == Thread.currentThread()) {
+        // Comparing threads would not do, because the common pool clears the thread locals of its threads.
+        if (connections == OF_THREAD.get()) {
             return this;
         }
         remove(connection);
