@@ -28,6 +28,12 @@ final class InheritingExecutor extends AbstractExecutorService {
         return executor.shutdownNow();
     }
 
+    /** The default would wait forever for the common pool, which never terminates. */
+    @Override
+    public void close() {
+        executor.close();
+    }
+
     @Override
     public boolean isShutdown() {
         return executor.isShutdown();
