@@ -77,6 +77,13 @@ def test_endings_and_pipelines(run_case: Callable[..., None], case: str) -> None
     run_case(case)
 
 
+@newer("lack these cases")
+@stacks(("jdbc", "checked"), ("jdbc-mariadb", "checked"))
+@pytest.mark.parametrize("case", cases("ThreadCases"))
+def test_threads(run_case: Callable[..., None], case: str) -> None:
+    run_case(case)
+
+
 @newer("lack these calls")
 @pytest.mark.parametrize(("access", "guard"), [("jdbc", "checked")])
 @pytest.mark.parametrize("case", cases("StarterCases"))

@@ -8,7 +8,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.function.Consumer;
 import javax.sql.DataSource;
@@ -18,14 +20,20 @@ import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.flywaydb.core.Flyway;
 import org.flywaydb.core.api.migration.BaseJavaMigration;
 import org.flywaydb.core.api.migration.Context;
+import org.springframework.boot.autoconfigure.task.TaskExecutionAutoConfiguration;
+import org.springframework.boot.autoconfigure.task.TaskSchedulingAutoConfiguration;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
 import org.springframework.core.env.MapPropertySource;
+import org.springframework.core.task.VirtualThreadTaskExecutor;
 import org.springframework.core.task.support.TaskExecutorAdapter;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.concurrent.ConcurrentTaskExecutor;
 import org.springframework.test.annotation.DirtiesContext;
 import org.springframework.test.context.ContextConfiguration;
@@ -61,6 +69,17 @@ public final class StarterCases extends Cases {
         @SchedulerLock(name = "${job}")
         public void run(Step work) throws Exception {
             work.run();
+        }
+    }
+
+    /** With scheduling, Boot also has a scheduler that could run its method. */
+    @EnableAsync
+    @EnableScheduling
+    public static class Background {
+        @Async
+        public Future<?> run(Step work) throws Exception {
+            work.run();
+            return CompletableFuture.completedFuture(null);
         }
     }
 
@@ -145,6 +164,20 @@ public final class StarterCases extends Cases {
         assertRows();
     }
 
+    public void bootsVirtualThreadsInheritTheHold() throws Exception {
+        assertAsyncMethodsInheritOnVirtualThreads(start(beans -> {
+            beans.getEnvironment().getPropertySources().addFirst(new MapPropertySource("threads", Map.of("spring.threads.virtual.enabled", true)));
+            beans.register(TaskExecutionAutoConfiguration.class, TaskSchedulingAutoConfiguration.class, Background.class);
+        }));
+    }
+
+    public void anAdaptedExecutorOfVirtualThreadsInheritsTheHold() throws Exception {
+        assertAsyncMethodsInheritOnVirtualThreads(start(beans -> {
+            beans.registerBean(TaskExecutorAdapter.class, () -> new TaskExecutorAdapter(new VirtualThreadTaskExecutor()));
+            beans.register(Background.class);
+        }));
+    }
+
     public void onlyATestsTransactionMayHoldAKeyTwice() throws Exception {
         OfTest.database = unpooled();
         var manager = new TestContextManager(ApplicationTest.class);
@@ -167,6 +200,18 @@ public final class StarterCases extends Cases {
         var error = assertThrows(IllegalStateException.class, () -> transactions.executeWithoutResult(status -> unchecked(this::writeInTwoHolds).run()));
         assertContains("earlier hold of the same key", error);
         assertRows();
+    }
+
+    private void assertAsyncMethodsInheritOnVirtualThreads(AnnotationConfigApplicationContext context) throws Exception {
+        var background = context.getBean(Background.class);
+        fences = context.getBean(Fences.class);
+        background.run(() -> assertEquals(true, Thread.currentThread().isVirtual())).get();
+
+        var fence = hold(key);
+        background.run(() -> execute(dataSource, insert("owner"))).get();
+        takeOver(key);
+        assertLost(background.run(() -> execute(dataSource, insert("stale")))::get);
+        assertRows("owner " + fence.claim());
     }
 
     private void writeInTwoHolds() throws Exception {
