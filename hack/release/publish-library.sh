@@ -37,7 +37,7 @@ case $library in
 S
     for jar in "$dist"/*.jar; do
       MAVEN_USER=${LIBRARY_TOKEN%%:*} MAVEN_PASSWORD=${LIBRARY_TOKEN#*:} mvn --quiet --batch-mode --global-settings settings.xml \
-        org.apache.maven.plugins:maven-deploy-plugin:3.1.4:deploy-file -DrepositoryId=release "-Durl=$url" "-Dfile=$jar" "-DpomFile=${jar%.jar}.pom"
+        org.apache.maven.plugins:maven-deploy-plugin:3.2.0:deploy-file -DrepositoryId=release "-Durl=$url" "-Dfile=$jar" "-DpomFile=${jar%.jar}.pom"
     done
     ;;
   node)
