@@ -2,7 +2,7 @@ import functools
 import shutil
 from pathlib import Path
 
-from libraries import WORKERS, Language, Libraries, build, packaged
+from libraries import RELEASE, WORKERS, Language, Libraries, build, packaged
 from servers import CLIENTS, run
 
 
@@ -17,6 +17,10 @@ def application(directory: Path, *frameworks: str) -> Path:
             (directory / "node_modules").symlink_to(CLIENTS / name / "node_modules")
     directory /= "application"
     shutil.copytree(WORKERS / "node", directory, ignore=shutil.ignore_patterns("package*.json", "extra", "node_modules"))
+    if RELEASE:
+        # Node 26 rejects this URL of the last release's worker when Sequelize 6 parses it. The other one also names a database in memory.
+        integrations = directory / "integrations.mjs"
+        integrations.write_text(integrations.read_text().replace("sqlite::memory:", "sqlite://"))
     (package,) = packaged("node").glob("*.tgz")
     run("npm", "install", "--prefix", directory, "--offline", "--legacy-peer-deps", "--no-audit", package)
     return directory

@@ -119,7 +119,7 @@ export async function open(access, url, max) {
     "node-sequelize": () => sequelize(url, { pool: { max } }),
     "node-typeorm": () => typeorm({ type: "postgres", url, poolSize: max }),
     "node-knex-sqlite": () => withTable(knexOnSqlite()),
-    "node-sequelize-sqlite": async () => withTable(sequelize("sqlite::memory:", { dialectModule: await sqlite3() })),
+    "node-sequelize-sqlite": async () => withTable(sequelize("sqlite://", { dialectModule: await sqlite3() })),
     "node-typeorm-sqlite": () => withTable(typeorm({ type: "sqljs" })),
   }[access]();
 }
