@@ -89,6 +89,17 @@ class Libraries:
         return str(self.directory / "site-packages")
 
     @cached_property
+    def python_programs(self) -> Path:
+        """The folder programs/python. A release runs its own version of it, like the tests in its workers' folders."""
+        folder = "tests/clients/programs/python"
+        if not RELEASE:
+            return ROOT / folder
+        archive = self.directory / "programs.tar"
+        run("git", "archive", "--output", archive, RELEASE, folder, cwd=ROOT)
+        shutil.unpack_archive(archive, self.directory)
+        return self.directory / folder
+
+    @cached_property
     def jar(self) -> str:
         return shutil.copy(packaged("java") / "fencedlock.jar", self.directory)
 

@@ -278,7 +278,7 @@ def program(request: pytest.FixtureRequest, libraries: Libraries, run: Run, post
     settings = {"DATABASE_URL": postgres.url(database), "REDIS_URL": f"redis://127.0.0.1:{redis_ports[0]}", "PROVIDER_URL": provider}
     environment = os.environ | settings | {"INVOICE": run.key, "SCHEMA": SCHEMA, "TABLE": TABLE, "FENCEDLOCK_FENCING": ""}
     if request.param == "python":
-        return [sys.executable, Path(__file__).parent / "programs/python/charge.py"], environment | {"PYTHONPATH": libraries.python_path}
+        return [sys.executable, libraries.python_programs / "charge.py"], environment | {"PYTHONPATH": libraries.python_path}
     if request.param == "java":
         return [*libraries.command("java")[:-1], "Charge"], environment | {"DATABASE_URL": jdbc_url(postgres, database)}
     return ["node", application(libraries.directory, "node-frameworks") / "charge.mjs"], environment | {"DRIVER": request.param.removeprefix("node-")}

@@ -5,7 +5,6 @@ Each program in programs/python runs in a new process.
 
 import os
 import sys
-from pathlib import Path
 
 import psycopg
 import pytest
@@ -19,7 +18,7 @@ from session import newer
 def run_program(program: str, libraries: Libraries, python: object = sys.executable, versions: str = "current", **settings: object) -> None:
     inherited = {name: value for name, value in os.environ.items() if name != "FENCEDLOCK_FENCING"}
     environment = {"PYTHONPATH": f"{libraries.python_path}:{drivers(versions)}:{drivers('current')}"} | {name: str(value) for name, value in settings.items()}
-    servers.run(python, Path(__file__).parent / f"programs/python/{program}.py", env=inherited | environment, timeout=servers.TIMEOUT)
+    servers.run(python, libraries.python_programs / f"{program}.py", env=inherited | environment, timeout=servers.TIMEOUT)
 
 
 @pytest.mark.parametrize("program", ["django_tests", "other_drivers"])
@@ -33,6 +32,7 @@ def test_thread_pools(options: dict[str, str], libraries: Libraries, postgres: P
     run_program("thread_pools", libraries, DATABASE_PORT=postgres.port, **options)
 
 
+@newer("cannot install a guard")
 def test_migrations(libraries: Libraries, postgres: Postgres) -> None:
     build("migrations")
     run_program("guard_migrations", libraries, CLIENTS / "migrations/bin/python", DATABASE_PORT=postgres.port)
@@ -43,8 +43,9 @@ def test_migrations(libraries: Libraries, postgres: Postgres) -> None:
     ("program", "guard"),
     [
         *((program, "triggers") for program in ["lock_forms", "late_writes", "explicit_check", "no_harm"]),
-        *((program, "checked") for program in ["late_writes", "explicit_check", "checked_transactions"]),
-        *((program, "checked") for program in ["ordinary_code", "other_connections", "own_calls"]),
+        *((program, "checked") for program in ["late_writes", "explicit_check", "checked_transactions", "ordinary_code"]),
+        pytest.param("other_connections", "checked", marks=newer("fence only the connections that were passed to them")),
+        pytest.param("own_calls", "checked", marks=newer("have no separate address or time limit for their own calls")),
     ],
 )
 def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureRequest, libraries: Libraries, redis_ports: list[int]) -> None:
@@ -59,6 +60,7 @@ def test_template_strings(libraries: Libraries, checked_database: psycopg.Connec
     run_program("template_strings", libraries, DATABASE_PORT=database.port, DATABASE=database.dbname, MYSQL_PORT=0)
 
 
+@newer("send the check of such a statement separately")
 @pytest.mark.parametrize("versions", ["current", "oldest"])
 def test_asyncpg_in_autocommit_mode(versions: str, libraries: Libraries, checked_database: psycopg.Connection) -> None:
     """The library depends on the driver's internals here. The program uses no MySQL."""
