@@ -9,7 +9,7 @@ import pytest
 import servers
 from languages import go, go_oldest
 from libraries import Libraries
-from session import EVERY_GUARD, REPORT, MySqlRun, Run, Session, message
+from session import EVERY_GUARD, REPORT, MySqlRun, Run, Session, message, newer
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
 # The first words of the names of each integration's tests.
@@ -59,6 +59,7 @@ def test_the_application_switches_fencing_off(worker: Session, run: Run) -> None
     assert (worker.ok("hold", "redis", "test/unguarded", run.key), run.is_locked()) == ("", True)
 
 
+@newer("do not call begin_checked")
 @pytest.mark.on_mysql
 @pytest.mark.parametrize("guard", ["checked"])
 @pytest.mark.parametrize("access", ["sql-mysql"])

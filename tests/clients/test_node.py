@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from conftest import scenarios_database
 from languages.node import application
-from libraries import packaged
+from libraries import RELEASE, packaged
 from servers import CLIENTS, TIMEOUT, MySql, Postgres, run
-from session import EVERY_GUARD
+from session import EVERY_GUARD, newer
 
 slow, on_mysql = pytest.mark.slow, pytest.mark.on_mysql
 
@@ -54,7 +54,9 @@ def test_node_postgres_enters_each_transaction(installed: Path, postgres: Postgr
     "stack",
     [
         "postgres.js",
-        *(pytest.param(stack, marks=slow) for stack in ["prisma", "prisma-own-pool"]),
+        # The last release fences Prisma only with `check`, and has another name for the second stack.
+        pytest.param("prisma", marks=() if RELEASE else slow),
+        pytest.param("prisma-instrumented-pool" if RELEASE else "prisma-own-pool", marks=slow),
         pytest.param("mysql2", marks=on_mysql),
         *(pytest.param(f"mysql2-{framework}", marks=[on_mysql, slow]) for framework in ["knex", "sequelize", "typeorm"]),
     ],
@@ -69,6 +71,7 @@ def test_check_fences_a_transaction(request: pytest.FixtureRequest, directory: P
     run_check_tests(directory, url, stack, guard)
 
 
+@newer("fence Prisma and postgres.js only with `check`")
 @pytest.mark.parametrize(
     ("stack", "guard"),
     [("prisma", "checked"), ("postgres.js", "checked"), *(pytest.param(stack, "triggers", marks=slow) for stack in ["prisma-own-pool", "postgres.js"])],
@@ -84,11 +87,13 @@ def test_prisma_keeps_its_limits_and_its_migration_installs_the_guard(directory:
         run_tests("prisma.test.mjs", with_prisma(directory), DATABASE_URL=postgres.url("checked"), UNGUARDED_URL=postgres.url("prisma_migration"))
 
 
+@newer("lack these cases")
 @pytest.mark.usefixtures("checked_database")
 def test_a_hold_keeps_the_protection_of_its_lock(installed: Path, postgres: Postgres, redis_ports: list[int]) -> None:
     run_tests("holds.test.mjs", installed, DATABASE_URL=postgres.url("checked"), ADMIN_URL=postgres.url("checked", "postgres"), REDIS_PORT=str(redis_ports[0]))
 
 
+@newer("lack these cases")
 @on_mysql
 def test_waiting_takes_leave_connections_for_other_keys(installed: Path, checked_mysql: MySql) -> None:
     run_tests("spares.test.mjs", installed, DATABASE_URL=f"mysql://shop@127.0.0.1:{checked_mysql.port}/shop")
