@@ -6,8 +6,9 @@ import costs
 import fixtures
 import pytest
 from conftest import scenarios_database
+from libraries import RELEASE
 from servers import Postgres, boundary
-from session import EVERY_SERVER, IMPATIENT, LOCK_ENTER, REPORT, WORKER_OF, MySqlRun, Run, Session, newer
+from session import EVERY_SERVER, IMPATIENT, LOCK_ENTER, REPORT, WORKER_OF, MySqlRun, Run, Session
 from test_checked import ON_MYSQL, assert_a_take_waits_for_the_commit, notes
 from test_protocol import encode
 from test_scenarios import Connect, hold
@@ -15,6 +16,9 @@ from test_scenarios import Connect, hold
 MAX_STATEMENTS = 13
 # The integrations that need more, each with its own limit. That limit also applies to the oldest version of its driver.
 MORE_STATEMENTS: dict[str, int] = {"sqlalchemy-mysqlclient": 33, "sqlalchemy-pymysql": 33, "sql-mysql": 15}
+if RELEASE:
+    MAX_STATEMENTS = 16
+    MORE_STATEMENTS = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 46, "sqlalchemy-pymysql": 46, "sql-mysql": 19}
 
 guard = fixtures.each_of(["checked"])
 
@@ -122,7 +126,6 @@ class TestOnMySql:
     def access(self, request: pytest.FixtureRequest) -> str:
         return request.param
 
-    @newer("send more statements")
     @pytest.mark.core
     def test_the_statements_of_a_short_hold(self, worker_port: Callable[[str], int], run: MySqlRun, access: str) -> None:
         statements = costs.statements_of_short_hold(worker_port(WORKER_OF[access]), access, run)

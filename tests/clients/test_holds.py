@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from servers import eventually
-from session import EVERY_GUARD, EVERY_SERVER, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session, message, newer
+from session import EVERY_GUARD, EVERY_SERVER, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session, message
 from test_scenarios import Connect, hold
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
@@ -70,13 +70,12 @@ def test_a_second_hold_works_if_no_trigger_has_locked_the_key(worker: Session, r
     assert run.is_current(hold(worker, run))
 
 
-@newer("let the take terminate the transaction")
 @pytest.mark.parametrize("guard", EVERY_GUARD[1:])
 @pytest.mark.parametrize("access", ["pgx", "node-pg"])
 def test_a_library_that_cannot_tell_whose_transaction_it_is_warns(
     connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path
 ) -> None:
-    """The take waits for the transaction, and then fails."""
+    """The take waits for the transaction, and then fails. With the last release's libraries, it terminates the transaction."""
     log = tmp_path / "log"
     with log.open("w") as file, libraries.worker(LANGUAGES[access], {"REDIS_PORTS": str(redis_ports[0])}, file) as port:
         worker = connect(port=port)
@@ -87,7 +86,12 @@ def test_a_library_that_cannot_tell_whose_transaction_it_is_warns(
             worker.ok("end")
             if name == REPORT:
                 worker.ok("commit")
-        assert message("busy_key", lock=IMPATIENT) in worker.expect("busy", "hold", "redis", IMPATIENT, run.key)
-        worker.ok("commit")
-    assert [note for note, _ in run.rows()] == [REPORT, REPORT, IMPATIENT]
+        if RELEASE:
+            hold(worker, run, IMPATIENT)
+            worker.ok("end")
+            worker.expect("error", "commit")
+        else:
+            assert message("busy_key", lock=IMPATIENT) in worker.expect("busy", "hold", "redis", IMPATIENT, run.key)
+            worker.ok("commit")
+    assert run.notes() == [REPORT, REPORT, *([] if RELEASE else [IMPATIENT])]
     assert [log.read_text().count(message("left_open", lock=name)) for name in [REPORT, IMPATIENT]] == [0, 1]
