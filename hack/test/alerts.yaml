@@ -5,8 +5,8 @@ tests:
 - name: a violated lock alerts at once
   interval: 1m
   input_series:
-  - series: fencedlock_locks{class="CorrectnessCritical",verdict="Violated"}
-    values: 0 2 2
+  - series: fencedlock_lock_problem{problem="Violated",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
+    values: _ 1 1
   alert_rule_test:
   - alertname: FencedLockViolated
     eval_time: 0m
@@ -14,11 +14,11 @@ tests:
   - alertname: FencedLockViolated
     eval_time: 1m
     exp_alerts:
-    - exp_labels: {severity: critical, class: CorrectnessCritical}
+    - exp_labels: {severity: critical, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
       exp_annotations:
         summary: A write boundary accepted a former owner
         description: >-
-          2 locks are Violated: a former owner can write there. See which: kubectl get fencedlocks -A, then fencedlock status LOCK. Until it is fixed, stop all workers of that lock except its owner.
+          Lock books/import is Violated: a former owner can write. Until that is fixed, stop all of its workers except the owner. See why: fencedlock status import -n books
 - name: a lost protection alerts once for all replicas, outlasts their restart and ends with the problem; a short one or a lock that was never protected does not alert
   interval: 1m
   input_series:
@@ -120,15 +120,11 @@ tests:
   - alertname: FencedLockViolationRepaired
     eval_time: 62m
     exp_alerts: []
-- name: an owner that may not work alerts after two minutes, one that waits for a moment never
+- name: a blocked owner alerts after two minutes, until it can work
   interval: 1m
   input_series:
-  - series: fencedlock_owners{class="CorrectnessCritical",grant="Blocked"}
-    values: 0 1 1 1 0
-  - series: fencedlock_owners{class="CorrectnessCritical",grant="Pending"}
-    values: 3+0x10
-  - series: fencedlock_owners{class="CorrectnessCritical",grant="Draining"}
-    values: 1+0x10
+  - series: fencedlock_lock_problem{problem="OwnerBlocked",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
+    values: _ 1 1 1 stale
   alert_rule_test:
   - alertname: FencedLockOwnerBlocked
     eval_time: 2m
@@ -136,11 +132,11 @@ tests:
   - alertname: FencedLockOwnerBlocked
     eval_time: 3m
     exp_alerts:
-    - exp_labels: {severity: critical, class: CorrectnessCritical, grant: Blocked}
+    - exp_labels: {severity: critical, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
       exp_annotations:
         summary: The owner of a lock cannot work
         description: >-
-          1 locks of class CorrectnessCritical have an owner whose grant is Blocked for 2 minutes. See which, and what it waits for: fencedlock status -A -o wide, then fencedlock status LOCK.
+          Lock books/import has had an owner whose grant is Blocked or Revoked for 2 minutes. See what it waits for: fencedlock status import -n books
   - alertname: FencedLockOwnerBlocked
     eval_time: 4m
     exp_alerts: []
@@ -171,8 +167,8 @@ tests:
 - name: refused writes alert, and cease to when there are no more
   interval: 1m
   input_series:
-  - series: fencedlock_rejected_writes_total{type="Postgres",pod="a"}
-    values: 0x5 3x40
+  - series: fencedlock_lock_problem{problem="WritesRefused",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
+    values: _x5 1x14 stale
   alert_rule_test:
   - alertname: FencedLockWritesRefused
     eval_time: 4m
@@ -180,56 +176,53 @@ tests:
   - alertname: FencedLockWritesRefused
     eval_time: 16m
     exp_alerts:
-    - exp_labels: {severity: warning, type: Postgres}
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
       exp_annotations:
         summary: A write boundary refuses writes
         description: >-
-          About 3 writes to Postgres boundaries were refused in 15 minutes, or would have been in mode Observe: a former owner resumed, or a client sends no claim. kubectl get events -A --field-selector reason=WritesRefused names the boundary.
+          Lock books/import has a boundary that refused writes within 15 minutes, or would have in mode Observe: a former owner resumed, or a client sends no claim. See which: fencedlock status import -n books
   - alertname: FencedLockWritesRefused
-    eval_time: 30m
+    eval_time: 21m
     exp_alerts: []
-- name: a critical lock that nothing enforces alerts after a quarter of an hour, an efficiency-only one never
+- name: a lock that nothing enforces alerts after a quarter of an hour, also beside a backlog
   interval: 1m
   input_series:
-  - series: fencedlock_locks{class="CorrectnessCritical",verdict="Unenforced"}
-    values: 1+0x30
-  - series: fencedlock_locks{class="EfficiencyOnly",verdict="NotRequired"}
-    values: 9+0x30
+  - series: fencedlock_lock_problem{problem="Unenforced",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
+    values: 1x40
+  - series: fencedlock_lock_problem{problem="Unenforced",lock_namespace="books",lock="payroll",class="CorrectnessCritical",label_team="payroll-team",pod="a"}
+    values: _x20 1x20
   alert_rule_test:
   - alertname: FencedLockUnenforced
     eval_time: 14m
     exp_alerts: []
   - alertname: FencedLockUnenforced
-    eval_time: 16m
+    eval_time: 30m
     exp_alerts:
-    - exp_labels: {severity: warning, verdict: Unenforced}
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
       exp_annotations:
         summary: Nothing refuses a former owner of a critical lock
         description: >-
-          1 critical locks, or locks without a readable class, are Unenforced for 15 minutes. kubectl get fencedlocks -A -o wide shows why.
-- name: a lock whose class cannot be read is not taken for an efficiency-only one
-  interval: 1m
-  input_series:
-  - series: fencedlock_locks{class="Malformed",verdict="Invalid"}
-    values: 2+0x30
-  - series: fencedlock_locks{class="EfficiencyOnly",verdict="Invalid"}
-    values: 9+0x30
-  alert_rule_test:
+          Lock books/import is critical or has no readable class, and has been Unenforced or Invalid for 15 minutes. See why: fencedlock status import -n books
   - alertname: FencedLockUnenforced
-    eval_time: 16m
+    eval_time: 36m
     exp_alerts:
-    - exp_labels: {severity: warning, verdict: Invalid}
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
       exp_annotations:
         summary: Nothing refuses a former owner of a critical lock
         description: >-
-          2 critical locks, or locks without a readable class, are Invalid for 15 minutes. kubectl get fencedlocks -A -o wide shows why.
-- name: an acceptance that ends soon alerts after an hour, and one that lasts does not
+          Lock books/import is critical or has no readable class, and has been Unenforced or Invalid for 15 minutes. See why: fencedlock status import -n books
+    - exp_labels: {severity: warning, lock_namespace: books, lock: payroll, class: CorrectnessCritical, label_team: payroll-team}
+      exp_annotations:
+        summary: Nothing refuses a former owner of a critical lock
+        description: >-
+          Lock books/payroll is critical or has no readable class, and has been Unenforced or Invalid for 15 minutes. See why: fencedlock status payroll -n books
+- name: an acceptance alerts before its expiry, and again after it
   interval: 1m
   input_series:
-  - series: fencedlock_risk_acceptances{type="External",term="EndsSoon"}
-    values: 0 2+0x90
-  - series: fencedlock_risk_acceptances{type="Postgres",term="Lasts"}
-    values: 1+0x90
+  - series: fencedlock_lock_problem{problem="AcceptanceEnds",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
+    values: _ 1x68 stale
+  - series: fencedlock_lock_problem{problem="AcceptanceExpired",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
+    values: _x70 1x10
   alert_rule_test:
   - alertname: FencedLockRiskAcceptanceEnds
     eval_time: 60m
@@ -237,11 +230,25 @@ tests:
   - alertname: FencedLockRiskAcceptanceEnds
     eval_time: 62m
     exp_alerts:
-    - exp_labels: {severity: warning, type: External}
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
       exp_annotations:
         summary: A risk acceptance expires within 30 days
         description: >-
-          2 acceptances of External boundaries expire within 30 days, and their risks then become findings again. See which: fencedlock audit --cluster -A, or the condition AcceptanceLasts of the WriteBoundaries.
+          Lock books/import has a risk acceptance that expires within 30 days. See who accepted the risk: fencedlock status import -n books
+  - alertname: FencedLockRiskAcceptanceExpired
+    eval_time: 62m
+    exp_alerts: []
+  - alertname: FencedLockRiskAcceptanceEnds
+    eval_time: 71m
+    exp_alerts: []
+  - alertname: FencedLockRiskAcceptanceExpired
+    eval_time: 71m
+    exp_alerts:
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
+      exp_annotations:
+        summary: A risk acceptance has expired
+        description: >-
+          Lock books/import has a risk acceptance that has expired, so nobody answers for that risk. See who accepted it: fencedlock status import -n books
 - name: an operation of unknown outcome alerts after a while, and none does not
   interval: 1m
   input_series:
@@ -432,3 +439,19 @@ tests:
   alert_rule_test:
   - eval_time: 14m
     alertname: FencedLockControllersCannotFailOver
+- name: the dashboard's share of time counts a gap as not Enforced, and lists a lock that never was
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_verdict{lock_namespace="books",lock="import",class="CorrectnessCritical",verdict="Enforced"}
+    values: 1x20
+  - series: fencedlock_lock_verdict{lock_namespace="books",lock="payroll",class="CorrectnessCritical",verdict="Enforced"}
+    values: 1x14 stale _ 1x3
+  - series: fencedlock_lock_verdict{lock_namespace="books",lock="trial",class="CorrectnessCritical",verdict="Unproven"}
+    values: 1x20
+  promql_expr_test:
+  - expr: '@SHARE_ENFORCED@'
+    eval_time: 20m30s
+    exp_samples:
+    - {labels: '{lock_namespace="books",lock="import"}', value: 1}
+    - {labels: '{lock_namespace="books",lock="payroll"}', value: 0.8}
+    - {labels: '{lock_namespace="books",lock="trial"}', value: 0}

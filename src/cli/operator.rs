@@ -46,7 +46,7 @@ pub(super) struct Args {
     /// Serve /livez, /readyz and /metrics on this address, such as [::]:8080 (default: disabled)
     #[arg(long, env = "FENCEDLOCK_LISTEN", value_name = "ADDRESS:PORT")]
     listen: Option<SocketAddr>,
-    /// The maximum number of series of the metric fencedlock_lock_problem that name a lock; 0 names none
+    /// The maximum number of metric series that name a lock; 0 names none
     #[arg(
         long,
         env = "FENCEDLOCK_MAX_LOCK_SERIES",
@@ -54,6 +54,10 @@ pub(super) struct Args {
         value_name = "N"
     )]
     max_lock_series: usize,
+    /// The labels of a FencedLock that its series carry, as label_NAME
+    #[arg(long, env = "FENCEDLOCK_LOCK_LABELS", default_value = "team")]
+    #[arg(value_delimiter = ',', value_name = "LABEL,...")]
+    lock_labels: Vec<String>,
     /// Enable leader election, with a Lease in this namespace. Without it, run only one replica
     #[arg(long, env = "FENCEDLOCK_ELECTION_NAMESPACE", value_name = "NAMESPACE")]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -222,7 +226,10 @@ async fn serve(
     tracing::info!(version = env!("CARGO_PKG_VERSION"), scope = ?settings.scope, "starting");
     let scope = settings.scope.clone();
     let backends = Arc::new(BuiltInBackends::new(client.clone()).with_servers(servers));
-    let metrics = Arc::new(Metrics::with_lock_series(args.max_lock_series));
+    let metrics = Arc::new(Metrics::with_lock_series(
+        args.max_lock_series,
+        &args.lock_labels,
+    ));
     let (operator, cleanup) = fencedlock_operator::run::prepare(
         client.clone(),
         settings,

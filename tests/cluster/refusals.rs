@@ -141,6 +141,8 @@ async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that
     let series = r#"fencedlock_lock_problem{problem="WritesWithoutClaim","#;
     let has_series = async || serving::get(&operator, "/metrics").await.1.contains(series);
     eventually("the metric", has_series).await;
+    let series = r#"fencedlock_lock_problem{problem="WritesRefused""#;
+    serving::until(&operator, "/metrics", |_, page| page.contains(series)).await;
 
     // Further refusals are counted, and do not rewrite the lock.
     let before = lab.locks().get("a").await.unwrap();

@@ -6,6 +6,7 @@ use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
 use fencedlock_operator::{Scope, Settings};
 use fencedlock_test_servers::postgres::{Db, text};
 use fencedlock_testkit::{eventually, proxy::Proxy, reserve_port};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::Client;
 use serde_json::json;
 use tokio::{
@@ -105,6 +106,13 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     enforced(&lab, &db).await.stop().await;
+    // The operator trims the metadata of an object with such an annotation.
+    let notes = format!("example.com/notes={}", "x".repeat(3_000));
+    for [verb, value] in [["label", "team=books"], ["annotate", &notes]] {
+        lab.plane
+            .kubectl(&[verb, "fl", "a", value, "-n", &lab.namespace], "");
+    }
+
     let address = SocketAddr::from(([127, 0, 0, 1], reserve_port()));
     let _operator = tokio::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args([
@@ -121,12 +129,16 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
         .spawn()
         .unwrap();
     let until_problems = async |verdict: &str, problems: &[&str]| {
-        let labels = format!(r#"lock_namespace="{}",lock="a""#, lab.namespace);
+        let labels = format!(
+            r#"lock_namespace="{}",lock="a",class="CorrectnessCritical",label_team="books""#,
+            lab.namespace
+        );
         let series =
             |problem| format!(r#"fencedlock_lock_problem{{problem="{problem}",{labels}}} 1"#);
         let expected: Vec<_> = problems.iter().map(series).collect();
         let count =
             format!(r#"fencedlock_locks{{class="CorrectnessCritical",verdict="{verdict}"}} 1"#);
+        let named = format!(r#"fencedlock_lock_verdict{{{labels},verdict="{verdict}"}} 1"#);
         eventually(verdict, async || {
             let stream = TcpStream::connect(address)
                 .await
@@ -136,7 +148,7 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
                 .lines()
                 .filter(|line| line.starts_with("fencedlock_lock_problem"))
                 .collect();
-            if found == expected && body.contains(&count) {
+            if found == expected && body.contains(&count) && body.contains(&named) {
                 Ok(())
             } else {
                 Err(body)
@@ -158,9 +170,33 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
     lab.patch_boundary("db", json!({"mode": "Observe"})).await;
     until_problems(
         "Unproven",
-        &["ProtectionLost", "ViolationRepaired", "Unprotected"],
+        &[
+            "ProtectionLost",
+            "ViolationRepaired",
+            "Observing",
+            "Unprotected",
+        ],
     )
     .await;
+
+    for (days, problem) in [(10, "AcceptanceEnds"), (-1, "AcceptanceExpired")] {
+        let expires = Timestamp::now() + SignedDuration::from_hours(24 * days);
+        let acceptance = json!({"covers": ["UnclaimedWritesPass"], "acceptedBy": "books", "reason": "a trial",
+            "expires": expires.strftime("%FT%TZ").to_string()});
+        lab.patch_boundary("db", json!({"riskAcceptance": acceptance}))
+            .await;
+        until_problems(
+            "Unproven",
+            &[
+                "ProtectionLost",
+                "ViolationRepaired",
+                problem,
+                "Observing",
+                "Unprotected",
+            ],
+        )
+        .await;
+    }
 }
 
 /// The dashboard and the alerts refer only to metrics that exist.

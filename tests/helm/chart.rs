@@ -147,6 +147,34 @@ fn names_in_metrics_can_be_switched_off() {
 }
 
 #[test]
+fn the_operator_and_the_alerts_get_the_chosen_labels() {
+    for (labels, variable, grouping) in [
+        (
+            json!(["team", "example.com/on-call"]),
+            "team,example.com/on-call",
+            "class, label_team, label_example_com_on_call)",
+        ),
+        (json!([]), "", "lock, class)"),
+    ] {
+        let values =
+            json!({"metrics": {"lockLabels": labels, "prometheusRule": {"enabled": true}}});
+        let objects = objects("labels", &values);
+
+        let variables =
+            &of_kind(&objects, "Deployment")["spec"]["template"]["spec"]["containers"][0]["env"];
+        let expected = json!({"name": "FENCEDLOCK_LOCK_LABELS", "value": variable});
+        assert!(
+            variables.as_array().unwrap().contains(&expected),
+            "{variables}"
+        );
+
+        let rules = &of_kind(&objects, "PrometheusRule")["spec"]["groups"][0]["rules"];
+        let expression = rules[0]["expr"].as_str().unwrap();
+        assert!(expression.contains(grouping), "{expression}");
+    }
+}
+
+#[test]
 fn only_named_targets_let_the_operator_create_any_config_map() {
     for (guard, is_allowed) in [
         (json!({}), false),

@@ -1,21 +1,22 @@
 # The alerts, as Prometheus reads them. Each says what it means and what to do first.
+# The chart replaces label_team with the labels of metrics.lockLabels.
 groups:
 - name: fencedlock
   rules:
   - alert: FencedLockViolated
-    expr: max by (class) (fencedlock_locks{verdict="Violated"}) > 0
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="Violated"})
     labels:
       severity: critical
     annotations:
       summary: A write boundary accepted a former owner
       description: >-
-        {{ $value }} locks are Violated: a former owner can write there. See which: kubectl get fencedlocks -A, then fencedlock status LOCK. Until it is fixed, stop all workers of that lock except its owner.
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} is Violated: a former owner can write. Until that is fixed, stop all of its workers except the owner. See why: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockProtectionLost
     # A restarted operator has not seen the lock protected, so the second part continues the alert while the lock is unprotected.
     expr: >-
-      max by (lock_namespace, lock) (fencedlock_lock_problem{problem="ProtectionLost"})
+      max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="ProtectionLost"})
       or (
-        max by (lock_namespace, lock) (fencedlock_lock_problem{problem="Unprotected",lock!=""})
+        max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="Unprotected",lock!=""})
         and on (lock_namespace, lock) last_over_time(ALERTS{alertname="FencedLockProtectionLost"}[1d])
       )
     for: 5m
@@ -26,7 +27,7 @@ groups:
       description: >-
         {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} was protected, and has not been for 5 minutes: a former owner may be able to write. See why: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockStoreUnreachable
-    expr: max by (lock_namespace, lock) (fencedlock_lock_problem{problem="StoreUnreachable"})
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="StoreUnreachable"})
     for: 2m
     labels:
       severity: warning
@@ -35,7 +36,7 @@ groups:
       description: >-
         {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has had a store that does not answer the operator for 2 minutes. Its guard is not being tested, and no new owner of its Lease can start. See which store: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockViolationRepaired
-    expr: max by (lock_namespace, lock) (fencedlock_lock_problem{problem="ViolationRepaired"})
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="ViolationRepaired"})
     labels:
       severity: warning
     annotations:
@@ -43,16 +44,16 @@ groups:
       description: >-
         {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} was Violated within the last hour, and no longer is. Find out who changed the guard, and check what was written meanwhile. Its Events say when: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockOwnerBlocked
-    expr: max by (class, grant) (fencedlock_owners{grant=~"Blocked|Revoked"}) > 0
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="OwnerBlocked"})
     for: 2m
     labels:
       severity: critical
     annotations:
       summary: The owner of a lock cannot work
       description: >-
-        {{ $value }} locks of class {{ $labels.class }} have an owner whose grant is {{ $labels.grant }} for 2 minutes. See which, and what it waits for: fencedlock status -A -o wide, then fencedlock status LOCK.
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has had an owner whose grant is Blocked or Revoked for 2 minutes. See what it waits for: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockWritesWithoutClaim
-    expr: max by (lock_namespace, lock) (fencedlock_lock_problem{problem="WritesWithoutClaim"})
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="WritesWithoutClaim"})
     labels:
       severity: critical
     annotations:
@@ -60,32 +61,49 @@ groups:
       description: >-
         {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a guard that refuses writes without a claim. A worker runs without the lock, a controller elects no leader, or another application writes its tables. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockWritesRefused
-    expr: sum by (type) (increase(fencedlock_rejected_writes_total[15m])) > 0
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="WritesRefused"})
     labels:
       severity: warning
     annotations:
       summary: A write boundary refuses writes
       description: >-
-        About {{ $value | humanize }} writes to {{ $labels.type }} boundaries were refused in 15 minutes, or would have been in mode Observe: a former owner resumed, or a client sends no claim. kubectl get events -A --field-selector reason=WritesRefused names the boundary.
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a boundary that refused writes within 15 minutes, or would have in mode Observe: a former owner resumed, or a client sends no claim. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockUnenforced
-    expr: max by (verdict) (fencedlock_locks{class!="EfficiencyOnly",verdict=~"Unenforced|Invalid"}) > 0
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="Unenforced"})
     for: 15m
     labels:
       severity: warning
     annotations:
       summary: Nothing refuses a former owner of a critical lock
       description: >-
-        {{ $value }} critical locks, or locks without a readable class, are {{ $labels.verdict }} for 15 minutes. kubectl get fencedlocks -A -o wide shows why.
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} is critical or has no readable class, and has been Unenforced or Invalid for 15 minutes. See why: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
+  - alert: FencedLockStaysInObserve
+    # The range keeps a restart of the operator from starting the 14 days again.
+    expr: max by (lock_namespace, lock, class, label_team) (last_over_time(fencedlock_lock_problem{problem="Observing"}[30m]))
+    for: 14d
+    labels:
+      severity: warning
+    annotations:
+      summary: A critical lock stays in mode Observe
+      description: >-
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has had a boundary in mode Observe for 14 days, which refuses no former owner. See whether mode Enforce is safe: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockRiskAcceptanceEnds
-    expr: max by (type) (fencedlock_risk_acceptances{term="EndsSoon"}) > 0
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="AcceptanceEnds"})
     for: 1h
     labels:
       severity: warning
     annotations:
       summary: A risk acceptance expires within 30 days
       description: >-
-        {{ $value }} acceptances of {{ $labels.type }} boundaries expire within 30 days, and their risks then become findings again. See which:
-        fencedlock audit --cluster -A, or the condition AcceptanceLasts of the WriteBoundaries.
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a risk acceptance that expires within 30 days. See who accepted the risk: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
+  - alert: FencedLockRiskAcceptanceExpired
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="AcceptanceExpired"})
+    labels:
+      severity: warning
+    annotations:
+      summary: A risk acceptance has expired
+      description: >-
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a risk acceptance that has expired, so nobody answers for that risk. See who accepted it: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockOperationsUnreconciled
     expr: max by (reason) (fencedlock_operations_unreconciled) > 0
     for: 15m

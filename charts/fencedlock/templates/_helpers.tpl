@@ -160,3 +160,8 @@ so the value must not fail. Keep the result short, because older API servers pro
 {{- end -}}
 {{ $text }}
 {{- end }}
+
+{{/* metrics.lockLabels, separated by commas. `helm upgrade --reuse-values` can leave the value unset. */}}
+{{- define "fencedlock.lockLabels" -}}
+{{ hasKey .Values.metrics "lockLabels" | ternary .Values.metrics.lockLabels (list "team") | join "," }}
+{{- end }}

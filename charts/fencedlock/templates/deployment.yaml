@@ -84,6 +84,8 @@ spec:
           value: "[::]:{{ .Values.metrics.port | int }}"
         - name: FENCEDLOCK_MAX_LOCK_SERIES
           value: {{ hasKey .Values.metrics "maxLockSeries" | ternary .Values.metrics.maxLockSeries 1000 | int | quote }}
+        - name: FENCEDLOCK_LOCK_LABELS
+          value: {{ include "fencedlock.lockLabels" . | quote }}
         - name: FENCEDLOCK_ELECTION_NAMESPACE
           value: {{ .Release.Namespace }}
         - name: FENCEDLOCK_ELECTION_LEASE

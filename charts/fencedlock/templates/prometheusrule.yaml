@@ -10,7 +10,11 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- $rules := .Files.Get "files/rules.yaml" | fromYaml }}
+  {{- $labels := "" }}
+  {{- range include "fencedlock.lockLabels" . | splitList "," | compact }}
+  {{- $labels = printf "%s, label_%s" $labels (regexReplaceAll "[^A-Za-z0-9]" . "_") }}
+  {{- end }}
+  {{- $rules := .Files.Get "files/rules.yaml" | replace ", label_team" $labels | fromYaml }}
   {{- with $manual := .Values.metrics.prometheusRule.manualUrl }}
   {{- range $rules.groups }}
   {{- range .rules }}

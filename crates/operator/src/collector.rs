@@ -45,7 +45,7 @@ fn encode_gauge_family<A, B>(
 }
 
 /// The label value for a class or type. A malformed object has neither.
-fn kind(kind: Option<impl fmt::Debug>) -> String {
+pub(super) fn kind(kind: Option<impl fmt::Debug>) -> String {
     kind.map_or_else(|| "Malformed".into(), |kind| format!("{kind:?}"))
 }
 
@@ -213,9 +213,9 @@ impl Counts {
             *self.unreachable.entry(type_).or_default() += 1;
         }
 
-        if let Some(expires) = boundary.accepted_until {
+        if let Some(accepted) = &boundary.acceptance {
             let (expiry, _) =
-                acceptance::expiry_state_until(expires, now, acceptance::WARNING_PERIOD);
+                acceptance::expiry_state_until(accepted.expires, now, acceptance::WARNING_PERIOD);
             *self.accepted.entry((boundary.type_, expiry)).or_default() += 1;
         }
     }
@@ -272,7 +272,7 @@ impl Counts {
 }
 
 /// The label value for a verdict. A malformed object counts as invalid.
-fn verdict_label(is_well_formed: bool, verdict: Option<impl fmt::Debug>) -> String {
+pub(super) fn verdict_label(is_well_formed: bool, verdict: Option<impl fmt::Debug>) -> String {
     if is_well_formed {
         verdict.map_or_else(|| "None".into(), |v| format!("{v:?}"))
     } else {

@@ -15,8 +15,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    collector::CacheCollector, lock_problems::ProblemCollector, metrics::Metrics,
-    served_crds::CrdState, shards::Shards,
+    collector::CacheCollector, lock_series::LockCollector, metrics::Metrics, served_crds::CrdState,
+    shards::Shards,
 };
 
 #[derive(Clone, Debug)]
@@ -35,11 +35,10 @@ pub(super) fn registry(
     let mut registry = Registry::with_prefix("fencedlock");
     metrics.register(&mut registry);
 
-    let problems = ProblemCollector {
+    registry.register_collector(Box::new(LockCollector {
         shards: Arc::clone(shards),
-        limit: metrics.max_lock_series,
-    };
-    registry.register_collector(Box::new(problems));
+        metrics: Arc::clone(&metrics),
+    }));
     registry.register_collector(Box::new(CacheCollector {
         shards: Arc::clone(shards),
         metrics,

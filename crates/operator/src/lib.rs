@@ -15,13 +15,14 @@ mod error;
 mod facts;
 mod heartbeat;
 mod leadership;
-mod lock_problems;
+mod lock_series;
 pub mod metrics;
 #[cfg(test)]
 mod metrics_page;
 mod objects;
 pub mod preflight;
 mod queue;
+mod recent_refusals;
 mod reconcile;
 mod record_storage;
 mod recorder;

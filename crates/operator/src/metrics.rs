@@ -1,10 +1,13 @@
 //! The operator's Prometheus metrics. Label values are bounded and never include an object's name. Metrics
-//! that can be derived from the caches are computed on each scrape, in `collector` and `lock_problems`.
+//! that can be derived from the caches are computed on each scrape, in `collector` and `lock_series`.
 
 use std::{
     collections::HashMap,
-    sync::atomic::{AtomicU64, Ordering},
-    time::Duration,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
 };
 
 use fencedlock_core::api::{BoundaryType, ProbeResult};
@@ -14,7 +17,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::{error::Error, objects::key::ObjectKey};
+use super::{error::Error, objects::key::ObjectKey, recent_refusals::RecentRefusals};
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
@@ -62,8 +65,11 @@ pub struct Metrics {
     probes: Family<[(&'static str, String); 3], Counter>,
     watch_events: Family<Labels<1>, Gauge>,
     reservations_used: Gauge<f64, AtomicU64>,
-    /// The maximum number of series in `lock_problems` that name a lock.
+    /// The maximum number of series that name a lock.
     pub(super) max_lock_series: usize,
+    /// The labels of a FencedLock that its series carry.
+    pub(super) lock_labels: Arc<[String]>,
+    pub(super) recent_refusals: RecentRefusals,
     /// Reconcile counts by the lock's `namespace/name`. Opt-in, because the map grows without bound.
     per_lock: Option<Mutex<HashMap<String, u64>>>,
 }
@@ -85,6 +91,8 @@ impl Default for Metrics {
             watch_events: Family::default(),
             reservations_used: Gauge::default(),
             max_lock_series: 0,
+            lock_labels: Arc::default(),
+            recent_refusals: RecentRefusals::default(),
             per_lock: None,
         };
 
@@ -242,8 +250,9 @@ impl Metrics {
         self.activation_seconds.observe(duration.as_secs_f64());
     }
 
-    pub(super) fn refused(&self, type_: BoundaryType, writes: u64) {
+    pub(super) fn refused(&self, lock: ObjectKey, type_: BoundaryType, writes: u64) {
         if writes > 0 {
+            self.recent_refusals.record(lock, Instant::now());
             self.rejected_writes
                 .get_or_create(&[("type", type_.to_string())])
                 .inc_by(writes);
@@ -281,10 +290,11 @@ impl Metrics {
         self.per_lock.as_ref().and_then(count).unwrap_or_default()
     }
 
-    /// Creates metrics in which up to `limit` series name a lock that has a problem.
-    pub fn with_lock_series(limit: usize) -> Self {
+    /// Creates metrics in which up to `limit` series name a lock, and carry these of its labels.
+    pub fn with_lock_series(limit: usize, labels: &[String]) -> Self {
         Self {
             max_lock_series: limit,
+            lock_labels: labels.into(),
             ..Self::default()
         }
     }

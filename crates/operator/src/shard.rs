@@ -165,7 +165,10 @@ pub(super) struct ShardConfig {
 
 impl Shard {
     pub(super) fn new(config: ShardConfig) -> Self {
-        let trimming_client = trimming(config.client.clone());
+        let trimming_client = trimming(
+            config.client.clone(),
+            Arc::clone(&config.metrics.lock_labels),
+        );
         let lock_queue = Queue::default();
 
         Self {

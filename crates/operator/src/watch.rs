@@ -408,7 +408,10 @@ where
         + 'static,
 {
     apiserver::watch(
-        trimming(shard.watch_client.clone()),
+        trimming(
+            shard.watch_client.clone(),
+            Arc::clone(&shard.metrics.lock_labels),
+        ),
         |client| api::<ParsedObject<K>>(shard, client),
         config(shard),
     )

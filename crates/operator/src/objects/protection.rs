@@ -3,9 +3,10 @@
 use std::time::{Duration, Instant};
 
 use fencedlock_core::api::{
-    Fenced, FencedLock, LockClass, OwnerGrant, Problem, Reason, Verdict,
+    Fenced, FencedLock, GuardMode, LockClass, OwnerGrant, Problem, Reason, Verdict,
     conditions::{is_false, lock as on_lock},
 };
+use fencedlock_rules::spec::acceptance::ExpiryState;
 use k8s_openapi::jiff::Timestamp;
 
 /// How long a violation is reported after its end, so that no scrape can miss it.
@@ -14,6 +15,7 @@ const VIOLATION_MEMORY: Duration = Duration::from_hours(1);
 /// A value of the label `problem`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProblemLabel {
+    Violated,
     /// The lock is `Unprotected`, and this process has seen it fenced under a good verdict.
     ProtectionLost,
     /// The lock was `Violated` within the last hour, and no longer is.
@@ -23,20 +25,48 @@ pub(crate) enum ProblemLabel {
     OwnerBlocked,
     /// A guard locks an application out.
     WritesWithoutClaim,
+    /// A boundary has refused a write lately, or would have in mode Observe.
+    WritesRefused,
+    AcceptanceExpired,
+    /// A risk acceptance is within its warning period.
+    AcceptanceEnds,
+    /// A critical lock is `Unenforced` or `Invalid`.
+    Unenforced,
+    /// A critical lock has a boundary in mode Observe.
+    Observing,
     /// A critical lock has no current verdict of `Enforced` or `RiskAccepted`.
     Unprotected,
 }
 
 impl ProblemLabel {
-    /// Most urgent first.
-    pub(crate) const ALL: [Self; 6] = [
+    /// Most urgent first. The last three can be a backlog, which must not use up the limit on series.
+    pub(crate) const ALL: [Self; 12] = [
+        Self::Violated,
         Self::ProtectionLost,
         Self::ViolationRepaired,
         Self::StoreUnreachable,
         Self::OwnerBlocked,
         Self::WritesWithoutClaim,
+        Self::WritesRefused,
+        Self::AcceptanceExpired,
+        Self::AcceptanceEnds,
+        Self::Unenforced,
+        Self::Observing,
         Self::Unprotected,
     ];
+}
+
+/// The facts about a lock that change without a new version of it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Circumstances<'a> {
+    /// The deadline of the lock's verdict.
+    pub(crate) valid_until: Option<Timestamp>,
+    /// The states of its boundaries' risk acceptances.
+    pub(crate) acceptances: &'a [ExpiryState],
+    pub(crate) refuses_writes: bool,
+    pub(crate) now: Timestamp,
+    /// The same time on the monotonic clock.
+    pub(crate) instant: Instant,
 }
 
 /// What this process has seen of a lock's protection.
@@ -48,6 +78,7 @@ pub(crate) struct Protection {
     grant: Option<OwnerGrant>,
     is_unreachable: bool,
     is_locked_out: bool,
+    is_observing: bool,
     was_protected: bool,
     violation_ended: Option<Instant>,
 }
@@ -56,7 +87,10 @@ impl Protection {
     /// A lock without a history. A malformed one, `None`, counts as critical.
     pub(crate) fn new(lock: Option<&FencedLock>, problems: &[Problem]) -> Self {
         let status = lock.and_then(|lock| lock.status.as_ref());
-        let verdict = status.and_then(|status| status.verdict);
+        let verdict = match lock {
+            Some(_) => status.and_then(|status| status.verdict),
+            None => Some(Verdict::Invalid),
+        };
 
         Self {
             is_critical: lock.is_none_or(|lock| lock.spec.class == LockClass::CorrectnessCritical),
@@ -69,6 +103,10 @@ impl Protection {
             is_locked_out: problems
                 .iter()
                 .any(|problem| problem.reason == Reason::WritesWithoutClaim),
+            is_observing: status
+                .iter()
+                .flat_map(|status| &status.boundaries)
+                .any(|boundary| boundary.mode == Some(GuardMode::Observe)),
             // An accepted risk alone protects nothing.
             was_protected: verdict >= Some(Verdict::RiskAccepted)
                 && status.and_then(|status| status.fenced) != Some(Fenced::No),
@@ -86,27 +124,37 @@ impl Protection {
         };
     }
 
-    /// Whether the lock has this problem, given the deadline of its verdict and the time on both clocks.
-    pub(crate) fn has(
-        &self,
-        problem: ProblemLabel,
-        valid_until: Option<Timestamp>,
-        now: (Timestamp, Instant),
-    ) -> bool {
-        let has_expired = valid_until.is_some_and(|until| until < now.0);
-        let is_unprotected =
-            self.is_critical && (self.verdict < Some(Verdict::RiskAccepted) || has_expired);
+    /// The recorded verdict, or `Unproven` after its deadline.
+    pub(crate) fn current_verdict(&self, facts: &Circumstances<'_>) -> Option<Verdict> {
+        if facts.valid_until.is_some_and(|until| until < facts.now) {
+            self.verdict.min(Some(Verdict::Unproven))
+        } else {
+            self.verdict
+        }
+    }
+
+    pub(crate) fn has(&self, problem: ProblemLabel, facts: &Circumstances<'_>) -> bool {
+        let verdict = self.current_verdict(facts);
+        let is_unprotected = self.is_critical && verdict < Some(Verdict::RiskAccepted);
 
         match problem {
+            ProblemLabel::Violated => verdict == Some(Verdict::Violated),
             ProblemLabel::ProtectionLost => is_unprotected && self.was_protected,
             ProblemLabel::ViolationRepaired => self
                 .violation_ended
-                .is_some_and(|ended| now.1.duration_since(ended) < VIOLATION_MEMORY),
+                .is_some_and(|ended| facts.instant.duration_since(ended) < VIOLATION_MEMORY),
             ProblemLabel::StoreUnreachable => self.is_unreachable,
             ProblemLabel::OwnerBlocked => {
                 matches!(self.grant, Some(OwnerGrant::Blocked | OwnerGrant::Revoked))
             }
             ProblemLabel::WritesWithoutClaim => self.is_locked_out,
+            ProblemLabel::WritesRefused => facts.refuses_writes,
+            ProblemLabel::AcceptanceExpired => facts.acceptances.contains(&ExpiryState::Ended),
+            ProblemLabel::AcceptanceEnds => facts.acceptances.contains(&ExpiryState::EndsSoon),
+            ProblemLabel::Unenforced => {
+                self.is_critical && matches!(verdict, Some(Verdict::Unenforced | Verdict::Invalid))
+            }
+            ProblemLabel::Observing => self.is_critical && self.is_observing,
             ProblemLabel::Unprotected => is_unprotected,
         }
     }
@@ -145,18 +193,41 @@ mod tests {
         valid_until: Option<Timestamp>,
         now: Instant,
     ) -> Vec<ProblemLabel> {
-        let has = |problem: &ProblemLabel| {
-            protection.has(*problem, valid_until, (Timestamp::UNIX_EPOCH, now))
+        let facts = Circumstances {
+            valid_until,
+            acceptances: &[],
+            refuses_writes: false,
+            now: Timestamp::UNIX_EPOCH,
+            instant: now,
         };
+        let has = |problem: &ProblemLabel| protection.has(*problem, &facts);
         ProblemLabel::ALL.into_iter().filter(has).collect()
+    }
+
+    #[test]
+    fn only_a_critical_or_unreadable_lock_must_be_enforced() {
+        let now = Instant::now();
+        let observing =
+            json!({"verdict": "Invalid", "boundaries": [{"name": "db", "mode": "Observe"}]});
+        let of = |class| problems(with_status(class, &observing), None, now);
+
+        assert_eq!(
+            of("CorrectnessCritical"),
+            [Unenforced, Observing, Unprotected]
+        );
+        assert_eq!(of("EfficiencyOnly"), []);
+        assert_eq!(
+            problems(Protection::new(None, &[]), None, now),
+            [Unenforced, Unprotected]
+        );
     }
 
     #[test]
     fn only_a_lock_that_was_fenced_can_lose_its_protection() {
         let now = Instant::now();
         for (fenced, expected) in [
-            ("No", &[Unprotected][..]),
-            ("Partly", &[ProtectionLost, Unprotected]),
+            ("No", &[Unenforced, Unprotected][..]),
+            ("Partly", &[ProtectionLost, Unenforced, Unprotected]),
         ] {
             let accepted = with_status(
                 "CorrectnessCritical",
@@ -183,7 +254,7 @@ mod tests {
             ),
             (
                 &["RiskAccepted", "Unenforced"],
-                &[ProtectionLost, Unprotected],
+                &[ProtectionLost, Unenforced, Unprotected],
             ),
             (&["Enforced", "NotRequired", "Unproven"], &[Unprotected]),
             (
@@ -192,7 +263,7 @@ mod tests {
             ),
             (
                 &["Violated", "Enforced", "Violated"],
-                &[ProtectionLost, Unprotected],
+                &[Violated, ProtectionLost, Unprotected],
             ),
             (&["NotRequired"], &[]),
         ];

@@ -100,8 +100,15 @@ pub(crate) struct BoundarySummary {
     pub(crate) verdict: Option<BoundaryVerdict>,
     pub(crate) is_unreachable: bool,
     pub(crate) deletion_policy: Option<DeletionPolicy>,
-    /// The expiry of the boundary's risk acceptance.
-    pub(crate) accepted_until: Option<Timestamp>,
+    pub(crate) acceptance: Option<Box<AcceptanceSummary>>,
+}
+
+/// A boundary's risk acceptance.
+#[derive(Debug)]
+pub(crate) struct AcceptanceSummary {
+    pub(crate) expires: Timestamp,
+    /// The name of the boundary's lock.
+    pub(crate) lock: String,
 }
 
 impl Summarise for WriteBoundary {
@@ -115,9 +122,12 @@ impl Summarise for WriteBoundary {
                 .and_then(|boundary| boundary.status.as_ref())
                 .is_some_and(|status| is_false(&status.conditions, on_boundary::REACHABLE)),
             deletion_policy: boundary.and_then(|boundary| boundary.spec.deletion_policy),
-            accepted_until: boundary
-                .and_then(|boundary| boundary.spec.risk_acceptance.as_ref())
-                .map(|risk| risk.expires.0),
+            acceptance: boundary.and_then(|boundary| {
+                Some(Box::new(AcceptanceSummary {
+                    expires: boundary.spec.risk_acceptance.as_ref()?.expires.0,
+                    lock: boundary.spec.lock_ref.name.clone(),
+                }))
+            }),
         }
     }
 }

@@ -5,7 +5,7 @@
 //! An object for which [`is_trimmed`] holds must not be sent back as it is. The API server would keep its labels and
 //! annotations, but take them from their field managers, and server-side apply could no longer remove them.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use fencedlock_core::api::{
     DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, RECOVERED_FLOOR_ANNOTATION, SHUT_OUT_ANNOTATION,
@@ -42,15 +42,19 @@ pub(crate) fn is_trimmed(metadata: &ObjectMeta) -> bool {
         .is_some_and(|annotations| annotations.contains_key(TRIMMED))
 }
 
-/// Wraps a client to trim the objects in all of its responses.
-pub(crate) fn trimming(client: Client) -> Client {
+/// Wraps a client to trim the objects in all of its responses. They keep the labels in `read_labels`.
+pub(crate) fn trimming(client: Client, read_labels: Arc<[String]>) -> Client {
     let namespace = client.default_namespace().to_owned();
 
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = client.clone();
+        let mut trimmer = Trimmer {
+            read_labels: Arc::clone(&read_labels),
+            ..Trimmer::default()
+        };
+
         async move {
             let trim = |body| {
-                let mut trimmer = Trimmer::default();
                 let chunks = axum::body::Body::new(body).into_data_stream();
                 axum::body::Body::from_stream(chunks.map_ok(move |chunk| trimmer.push(&chunk)))
             };
@@ -67,6 +71,8 @@ pub(crate) fn trimming(client: Client) -> Client {
 /// Finds the metadata in a stream of JSON: an object, a list, or watch events.
 #[derive(Default)]
 struct Trimmer {
+    /// The labels that metrics show. Any other is missing from a large object.
+    read_labels: Arc<[String]>,
     /// The number of open braces.
     depth: usize,
     is_in_string: bool,
@@ -113,7 +119,7 @@ impl Trimmer {
                     {
                         text.extend_from_slice(&chunk[copied..=index]);
                         copied = index + 1;
-                        output.extend(trimmed(&text).unwrap_or(text));
+                        output.extend(trimmed(&text, &self.read_labels).unwrap_or(text));
                     }
                 }
                 _ => {}
@@ -155,14 +161,22 @@ impl Trimmer {
 type Fields<'a> = BTreeMap<&'a str, &'a RawValue>;
 
 /// Trims the text of one object's metadata. `None` if it cannot be parsed, which its reader then reports.
-fn trimmed(metadata: &[u8]) -> Option<Vec<u8>> {
-    let annotations;
+fn trimmed(metadata: &[u8], read_labels: &[String]) -> Option<Vec<u8>> {
+    let (annotations, labels);
     let mut fields: Fields<'_> = serde_json::from_slice(metadata).ok()?;
     fields.remove("managedFields");
 
     let size: usize = fields.values().map(|value| value.get().len()).sum();
     if size > MAX_WHOLE_BYTES {
-        fields.retain(|name, _| !["labels", "ownerReferences", "finalizers"].contains(name));
+        fields.retain(|name, _| !["ownerReferences", "finalizers"].contains(name));
+
+        if let Some(all) = fields.remove("labels") {
+            let mut kept: Fields<'_> = serde_json::from_str(all.get()).ok()?;
+            kept.retain(|name, _| read_labels.iter().any(|read| read == name));
+            labels = to_raw_value(&kept).ok()?;
+            fields.extend((!kept.is_empty()).then_some(("labels", &*labels)));
+        }
+
         let all = fields
             .get("annotations")
             .map_or("{}", |annotations| annotations.get());
@@ -197,7 +211,10 @@ mod tests {
     use super::*;
 
     fn trim(text: &str, chunk_size: usize) -> String {
-        let mut trimmer = Trimmer::default();
+        let mut trimmer = Trimmer {
+            read_labels: ["team".to_owned()].into(),
+            ..Trimmer::default()
+        };
         String::from_utf8(
             text.as_bytes()
                 .chunks(chunk_size)
@@ -213,11 +230,12 @@ mod tests {
         let mut sent = json!({"kind": "metadata", "spec": {"purpose": text, "a": {"metadata": {"managedFields": 1}}},
             "metadata": {"name": "a", "resourceVersion": "7", "annotations": own}, "status": {}});
         let mut cached = sent.clone();
-        sent["metadata"]["labels"] = json!({"app": "metadata"});
+        sent["metadata"]["labels"] = json!({"app": "metadata", "team": "books"});
         sent["metadata"]["annotations"]["example.com/notes"] =
             "x".repeat(if is_large { 3_000 } else { 3 }).into();
         if is_large {
             cached["metadata"]["annotations"][TRIMMED] = "".into();
+            cached["metadata"]["labels"] = json!({"team": "books"});
         } else {
             cached = sent.clone();
         }

@@ -2,15 +2,15 @@
 //! small summary for queries over all objects.
 
 use std::{
-    collections::{HashMap, hash_map},
+    collections::{BTreeMap, HashMap, hash_map},
     fmt::Debug,
 };
 
 use fencedlock_core::epoch::Epoch;
 use fencedlock_rules::spec::schema::FieldError;
-use kube::{Resource, ResourceExt};
+use kube::{Resource, ResourceExt, api::ObjectMeta};
 use parking_lot::Mutex;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::sync::watch;
 
 use super::compressed::{Compressed, Compressor};
@@ -147,6 +147,23 @@ impl<K: Summarise> Cache<K> {
             .objects
             .get_mut(key)
             .map(|entry| visit(&mut entry.derived))
+    }
+
+    /// An object's cached labels. Unlike `get`, this parses neither its spec nor its status.
+    pub(crate) fn labels(&self, key: &ObjectKey) -> BTreeMap<String, String> {
+        #[derive(Deserialize)]
+        struct Object {
+            metadata: ObjectMeta,
+        }
+
+        let labels = || {
+            let text = self.inner.lock().objects.get(key)?.text.decompress().ok()?;
+            serde_json::from_slice::<Object>(&text)
+                .ok()?
+                .metadata
+                .labels
+        };
+        labels().unwrap_or_default()
     }
 
     /// Removes a deleted object.

@@ -1,0 +1,232 @@
+//! The only metrics that name objects: each lock's problems and its verdict. One limit bounds their series, and
+//! problems come first, so that healthy locks never take the name from an alert.
+
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Instant};
+
+use fencedlock_core::api::{LockClass, Verdict};
+use fencedlock_rules::spec::acceptance::{self, ExpiryState};
+use k8s_openapi::jiff::Timestamp;
+use prometheus_client::{
+    collector::Collector,
+    encoding::{DescriptorEncoder, EncodeMetric},
+    metrics::{MetricType, gauge::ConstGauge},
+};
+
+use super::{
+    collector::{kind, verdict_label},
+    metrics::Metrics,
+    objects::{
+        key::ObjectKey,
+        protection::{Circumstances, ProblemLabel},
+    },
+    shard::Shard,
+    shards::Shards,
+};
+
+/// Collects `lock_problem` and `lock_verdict` from the caches on each scrape.
+#[derive(Debug)]
+pub(super) struct LockCollector {
+    pub(super) shards: Arc<Shards>,
+    pub(super) metrics: Arc<Metrics>,
+}
+
+/// A lock that a series may name. The order of the fields puts critical locks first, and keeps the choice stable.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    is_efficiency_only: bool,
+    key: ObjectKey,
+    /// The index of the lock's shard.
+    shard: usize,
+    class: Option<LockClass>,
+    verdict: Option<Verdict>,
+}
+
+/// Everything that a scrape could name, if there were no limit.
+struct Candidates {
+    problems: [(ProblemLabel, Vec<Candidate>); ProblemLabel::ALL.len()],
+    locks: Vec<Candidate>,
+}
+
+impl Collector for LockCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let shards = self.shards.all();
+        let Candidates {
+            problems,
+            mut locks,
+        } = self.gather(&shards);
+        let mut room = self.metrics.max_lock_series;
+
+        let help = "1 for each problem of a FencedLock; the series without a lock counts those beyond the limit";
+        let mut metric =
+            encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
+        for (problem, mut locks) in problems {
+            let problem = ("problem".to_owned(), format!("{problem:?}"));
+            let unnamed = keep_first(&mut locks, &mut room);
+
+            for lock in &locks {
+                let labels = [vec![problem.clone()], self.labels(lock, &shards)].concat();
+                ConstGauge::new(1).encode(metric.encode_family(&labels)?)?;
+            }
+            if unnamed > 0 {
+                let labels = [problem, ("lock".to_owned(), String::new())];
+                ConstGauge::new(unnamed).encode(metric.encode_family(&labels)?)?;
+            }
+        }
+
+        let help = "1 for each FencedLock, with its current verdict; the series without a lock counts those beyond the limit";
+        let mut metric =
+            encoder.encode_descriptor("lock_verdict", help, None, MetricType::Gauge)?;
+        let unnamed = keep_first(&mut locks, &mut room);
+
+        for lock in &locks {
+            let mut labels = self.labels(lock, &shards);
+            let verdict = verdict_label(lock.class.is_some(), lock.verdict);
+            labels.push(("verdict".to_owned(), verdict));
+            ConstGauge::new(1).encode(metric.encode_family(&labels)?)?;
+        }
+        if unnamed > 0 {
+            ConstGauge::new(unnamed).encode(metric.encode_family(&[("lock", "")])?)?;
+        }
+        Ok(())
+    }
+}
+
+impl LockCollector {
+    fn gather(&self, shards: &[Arc<Shard>]) -> Candidates {
+        let (now, instant) = (Timestamp::now(), Instant::now());
+        let refusing = self.metrics.recent_refusals.locks(instant);
+        let mut found = Candidates {
+            problems: ProblemLabel::ALL.map(|problem| (problem, Vec::new())),
+            locks: Vec::new(),
+        };
+
+        for (index, shard) in shards.iter().enumerate() {
+            let expiries = expiring_acceptances(shard, now);
+            shard.caches.locks.for_each(|key, lock| {
+                let circumstances = Circumstances {
+                    valid_until: lock.valid_until,
+                    acceptances: expiries.get(key).map_or(&[], Vec::as_slice),
+                    refuses_writes: refusing.contains(key),
+                    now,
+                    instant,
+                };
+                let candidate = Candidate {
+                    is_efficiency_only: lock.class == Some(LockClass::EfficiencyOnly),
+                    key: key.clone(),
+                    shard: index,
+                    class: lock.class,
+                    verdict: lock.protection.current_verdict(&circumstances),
+                };
+
+                for (problem, locks) in &mut found.problems {
+                    if lock.protection.has(*problem, &circumstances) {
+                        locks.push(candidate.clone());
+                    }
+                }
+                found.locks.push(candidate);
+            });
+        }
+
+        found
+    }
+
+    /// The labels that identify a lock, and those that route its alerts.
+    fn labels(&self, lock: &Candidate, shards: &[Arc<Shard>]) -> Vec<(String, String)> {
+        let (namespace, name) = lock.key.parts();
+        // Prometheus gives the label `namespace` to the operator's own pod.
+        let mut labels = vec![
+            ("lock_namespace".to_owned(), namespace.to_owned()),
+            ("lock".to_owned(), name.to_owned()),
+            ("class".to_owned(), kind(lock.class)),
+        ];
+
+        let own = shards[lock.shard].caches.locks.labels(&lock.key);
+        // Two chosen labels can have the same name in Prometheus, which would reject the whole scrape.
+        let chosen: BTreeMap<_, _> = self
+            .metrics
+            .lock_labels
+            .iter()
+            .filter_map(|key| Some((prometheus_name(key), own.get(key)?.clone())))
+            .collect();
+        labels.extend(chosen);
+        labels
+    }
+}
+
+/// The states of the risk acceptances that expire soon or have expired, by lock.
+fn expiring_acceptances(shard: &Shard, now: Timestamp) -> BTreeMap<ObjectKey, Vec<ExpiryState>> {
+    let mut states = BTreeMap::<_, Vec<_>>::new();
+    shard.caches.boundaries.for_each(|key, boundary| {
+        let Some(accepted) = &boundary.acceptance else {
+            return;
+        };
+
+        let (state, _) =
+            acceptance::expiry_state_until(accepted.expires, now, acceptance::WARNING_PERIOD);
+        if state != ExpiryState::Lasts {
+            let lock = key.sibling(&accepted.lock);
+            states.entry(lock).or_default().push(state);
+        }
+    });
+    states
+}
+
+/// The name of a Kubernetes label in Prometheus, as in kube-state-metrics. The chart's alerts derive the same name.
+fn prometheus_name(label: &str) -> String {
+    let name = label.replace(|character: char| !character.is_ascii_alphanumeric(), "_");
+    format!("label_{name}")
+}
+
+/// Keeps as many of the lowest items as there is room for, in order, and uses up that room. Returns how many it dropped.
+fn keep_first<T: Ord>(items: &mut Vec<T>, room: &mut usize) -> i64 {
+    let dropped = items.len().saturating_sub(*room);
+    if dropped > 0 {
+        // There may be 100,000, so only those that stay are sorted.
+        items.select_nth_unstable(*room);
+        items.truncate(*room);
+    }
+
+    items.sort_unstable();
+    *room -= items.len();
+    i64::try_from(dropped).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn candidate(name: &str, class: LockClass) -> Candidate {
+        Candidate {
+            is_efficiency_only: class == LockClass::EfficiencyOnly,
+            key: ObjectKey::new("n", name),
+            shard: 0,
+            class: Some(class),
+            verdict: None,
+        }
+    }
+
+    #[test]
+    fn the_limit_keeps_critical_locks_and_counts_the_others() {
+        let critical = |name| candidate(name, LockClass::CorrectnessCritical);
+        let mut locks = vec![
+            critical("c"),
+            candidate("a", LockClass::EfficiencyOnly),
+            critical("b"),
+        ];
+        let mut room = 2;
+
+        assert_eq!(keep_first(&mut locks, &mut room), 1);
+        assert_eq!(locks, [critical("b"), critical("c")]);
+
+        assert_eq!(keep_first(&mut locks, &mut room), 2, "the room is used up");
+        assert_eq!(locks, []);
+    }
+
+    #[test]
+    fn a_label_gets_a_name_that_prometheus_accepts() {
+        assert_eq!(
+            prometheus_name("app.kubernetes.io/part-of"),
+            "label_app_kubernetes_io_part_of"
+        );
+    }
+}
