@@ -33,12 +33,15 @@ spec:
       type: string
     - jsonPath: .status.holderName
       name: Holder
+      priority: 1
       type: string
     - jsonPath: .status.owner.grant
       name: Grant
+      priority: 1
       type: string
     - jsonPath: .status.provenAt
       name: Proven
+      priority: 1
       type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
@@ -858,6 +861,12 @@ spec:
                 - Unproven
                 - RiskAccepted
                 - Enforced
+                type: string
+              verdictSince:
+                description: >-
+                  The time since which the operator has recorded this verdict without a gap. An
+                  earlier version may have had it for longer.
+                format: date-time
                 type: string
             type: object
             x-kubernetes-map-type: atomic

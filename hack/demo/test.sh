@@ -72,7 +72,7 @@ wait "$complete" || fail "the demo failed"
 for row in 'cache-rebuild +EfficiencyOnly +NotRequired' 'card-charges +CorrectnessCritical +RiskAccepted' \
   'ledger-import +CorrectnessCritical +Unproven +No +Observing' '1\. SecretForbidden at write boundary ledger-db' \
   '^kubectl create rolebinding .*--serviceaccount=fencedlock:fencedlock' 'ledger-db +ledger-import +Postgres +Enforce +Proven' \
-  'ledger-import +CorrectnessCritical +Enforced +Yes +1 +worker-a +Active +[0-9]+s' 'statement 7 \| worker-b' \
+  'ledger-import +CorrectnessCritical +Enforced +Yes +1 +[0-9]+s' 'statement 7 \| worker-b' \
   'worker-a: ERROR: +fencedlock: demo/ledger-import=1@worker-a does not own the lock' 'WritesRefused +ledger-db +1 write was refused' \
   'coupon-redlock .* Unenforced +No +TokenNotOrdered' 'dunning-mail .* Unenforced +No +CannotEnforce' '^The data is protected: ' \
   'report-writer .* Unenforced +No +NoBoundaryRegistered' 'web-controller +CorrectnessCritical +Enforced +Yes +2 +web-1' \

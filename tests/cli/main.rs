@@ -19,6 +19,7 @@ mod gate;
 mod init;
 mod locks;
 mod new_risks;
+mod register;
 mod repository;
 
 #[test]

@@ -394,10 +394,12 @@ mod extended {
         assert_eq!(
             header,
             [
-                "NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT",
-                "PROVEN", "AGE"
+                "NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "AGE"
             ]
         );
+        assert!(table.lines().all(|line| line.len() <= 120), "{table}");
+        assert_register_agrees_with_kubectl(&lab);
+
         let report = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
             .args(["status", "card-charges", "--namespace", &lab.namespace])
             .env("KUBECONFIG", &lab.plane.kubeconfig)
@@ -410,10 +412,46 @@ mod extended {
             "payments-oncall",
             "card-provider",
             "VerdictChanged",
+            "Since:",
+            "Compensation:",
         ] {
             assert!(
                 report.contains(expected),
                 "{expected:?} is missing in\n{report}"
+            );
+        }
+    }
+
+    /// Each lock has the verdict, the REASON and the time of its status in the audit's register.
+    fn assert_register_agrees_with_kubectl(lab: &Lab) {
+        let register = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+            .args([
+                "audit",
+                "--cluster",
+                "-o",
+                "markdown",
+                "--namespace",
+                &lab.namespace,
+            ])
+            .env("KUBECONFIG", &lab.plane.kubeconfig)
+            .output()
+            .unwrap();
+        let register = String::from_utf8(register.stdout).unwrap();
+
+        let cells = "jsonpath={range .items[*]}{.metadata.name}=| {.status.verdict} | \
+                     {.status.problems[0].reason} | {.status.verdictSince} |{'\\n'}{end}";
+        let statuses = lab
+            .plane
+            .kubectl(&["get", "fl", "-n", &lab.namespace, "-o", cells], "");
+        assert!(statuses.contains("Z |"), "{statuses}");
+
+        for (name, cells) in statuses.lines().map(|line| line.split_once('=').unwrap()) {
+            let start = format!("| {} | {name} |", lab.namespace);
+            assert!(
+                register
+                    .lines()
+                    .any(|row| row.starts_with(&start) && row.contains(cells)),
+                "{name} {cells} is missing in\n{register}"
             );
         }
     }

@@ -69,6 +69,7 @@ fn audit_results(manifest: &str) -> BTreeSet<String> {
         is_cluster: false,
         baseline: None,
         severities: BTreeMap::new(),
+        team_label: None,
     };
     let result = input.evaluate(&options);
     let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "?".into());

@@ -242,6 +242,7 @@ spec:
             is_cluster: false,
             baseline: None,
             severities: [].into(),
+            team_label: None,
         })
     }
 

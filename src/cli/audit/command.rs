@@ -53,10 +53,13 @@ pub(crate) struct Args {
     /// objects that specify none (default: default)
     #[arg(long, short, value_name = "NAME")]
     namespace: Option<String>,
-    /// Output format (table, json, sarif, junit, policyreport or html) and optional file (default: standard output). Can be
+    /// Output format (table, json, sarif, junit, policyreport, html, markdown or csv) and optional file (default: standard output). Can be
     /// repeated
     #[arg(long, short, value_name = "FORMAT[=FILE]")]
     output: Vec<Output>,
+    /// The label of a FencedLock that names its team in reports (default: team)
+    #[arg(long, value_name = "LABEL")]
+    team_label: Option<String>,
     /// The lowest severity that causes exit code 1 (default: error)
     #[arg(long, value_name = "SEVERITY", overrides_with = "fail_on")]
     fail_on: Option<FailOn>,
@@ -114,6 +117,7 @@ Examples:
   fencedlock audit chart/ --values prod.yaml                  a chart with your values
   helmfile template | fencedlock audit -                      the output of another tool
   fencedlock audit --cluster -A                               the kubeconfig's cluster
+  fencedlock audit --cluster -A -o csv=locks.csv              its register, for a spreadsheet
   fencedlock audit deploy/ -o table -o sarif=audit.sarif      a table, and SARIF for code scanning
   fencedlock audit . --write-baseline known.json              accept the current findings
   fencedlock audit . --baseline known.json --fail-on warning  then fail only on new ones
@@ -197,6 +201,10 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         is_cluster: args.cluster,
         severities: severities(args, &config, baseline.as_ref()),
         baseline,
+        team_label: args
+            .team_label
+            .clone()
+            .or_else(|| config.team_label.clone()),
     };
 
     let mut result = if args.cluster {

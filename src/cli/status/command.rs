@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use fencedlock_audit::assess::lookup::DEFAULT_TEAM_LABEL;
 use fencedlock_core::{api::ShortDuration, util::text::printable};
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
@@ -61,6 +62,9 @@ pub(crate) struct Args {
     /// Also print the lock's conditions
     #[arg(long, requires = "lock", conflicts_with_all = ["output", "watch", "fixes"])]
     conditions: bool,
+    /// The label that names the lock's team
+    #[arg(long, value_name = "LABEL", default_value = DEFAULT_TEAM_LABEL)]
+    team_label: String,
 }
 
 pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
@@ -138,7 +142,7 @@ async fn show(
         return Ok(0);
     }
 
-    let mut text = render(&details, since, now);
+    let mut text = render(&details, &args.team_label, since, now);
     if args.conditions {
         text += &render::lock_conditions(&details, now);
     }

@@ -6,7 +6,8 @@ use fencedlock_audit::table;
 use fencedlock_core::{
     api::{
         BoundaryStatus, BoundaryVerdict, Coverage, FencedLockStatus, InFlight, Observed,
-        ObservedWriter, OwnerGrant, Reason, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
+        ObservedWriter, OwnerGrant, Reason, Refuse, RiskAcceptance, ServiceAccountBoundary,
+        Verdict, WriteBoundary,
         conditions::{find, lock as on_lock},
     },
     epoch::{recorded::GrantState, term::LeaseView},
@@ -42,7 +43,12 @@ pub(super) fn current_status(
 }
 
 /// Renders the output. Pure, so that it can be tested without a cluster.
-pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timestamp) -> String {
+pub(super) fn render(
+    details: &LockDetails,
+    team_label: &str,
+    since: Option<Duration>,
+    now: Timestamp,
+) -> String {
     let (status, expired) = current_status(details, now);
     let found = problems::with_own_checks(details, &status, since, now);
 
@@ -57,7 +63,7 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
         printed.deduplicate(&problem.message);
     }
 
-    text.push_str(&overview(details, &status, since, now));
+    text.push_str(&overview(details, &status, team_label, since, now));
     text.push_str(&boundaries(details, &status, &expired, now));
     for boundary in &details.boundaries {
         text.push_str(&boundary_details(boundary, now));
@@ -76,6 +82,7 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
 fn overview(
     details: &LockDetails,
     status: &FencedLockStatus,
+    team_label: &str,
     since: Option<Duration>,
     now: Timestamp,
 ) -> String {
@@ -96,12 +103,18 @@ fn overview(
             details.lock.name_any()
         ),
     );
+    if let Some(team) = details.lock.labels().get(team_label) {
+        line("Team:", team);
+    }
     line("Class:", &format!("{:?}", spec.class));
     line(
         "Purpose:",
         spec.purpose.as_deref().unwrap_or("(none declared)"),
     );
     line("Verdict:", &verdict(details, status, now));
+    if let Some(time) = &status.verdict_since {
+        line("Since:", &time.0.to_string());
+    }
     line(
         "Fenced:",
         &fenced::column(status).unwrap_or_else(|| "unknown".into()),
@@ -410,7 +423,7 @@ fn boundary_row(
     ]
 }
 
-/// The coverage and the last claim of a boundary, the reasons for its harmless targets, and its counts in mode Observe.
+/// The coverage and the last claim of a boundary, its accepted risks and harmless targets, and its counts in mode Observe.
 fn boundary_details(boundary: &WriteBoundary, now: Timestamp) -> String {
     let Some(status) = &boundary.status else {
         return String::new();
@@ -427,6 +440,16 @@ fn boundary_details(boundary: &WriteBoundary, now: Timestamp) -> String {
     if let Some(account) = boundary.spec.account_settings() {
         rows.extend(service_account_rows(account, boundary.spec.observes()));
     }
+
+    let external = boundary.spec.external.as_ref();
+    rows.extend(external.map(|external| ("Receiver", external.receiver.clone())));
+    rows.extend(
+        boundary
+            .spec
+            .risk_acceptance
+            .iter()
+            .flat_map(RiskAcceptance::rows),
+    );
 
     rows.extend(deletion::consequence(boundary).map(|text| ("If deleted", text)));
     let harmless = boundary.spec.harmless_writes.iter();
@@ -747,6 +770,7 @@ mod tests {
                 trials: BTreeMap::new(),
                 list_errors: vec![],
             },
+            "team",
             None,
             now,
         );
@@ -811,7 +835,7 @@ mod tests {
             trials: BTreeMap::new(),
             list_errors: vec![],
         };
-        let screen = render(&details, None, now);
+        let screen = render(&details, "team", None, now);
         for expected in [
             "Enforced (R), valid until 2026-12-01T12:10:00Z",
             "The data is protected",
@@ -903,6 +927,7 @@ mod tests {
                 trials: BTreeMap::new(),
                 list_errors: vec!["Events could not be listed: forbidden".into()],
             },
+            "team",
             None,
             now,
         );

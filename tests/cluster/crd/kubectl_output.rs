@@ -119,7 +119,7 @@ async fn kubectl_shows_the_expected_columns() {
     let columns = [
         "NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT", "PROVEN", "AGE",
     ];
-    assert_eq!(table(&locks)[0], columns);
+    assert_eq!(table(&locks)[0], [&columns[..6], &["AGE"]].concat());
     assert_eq!(
         table(&wide)[0],
         [

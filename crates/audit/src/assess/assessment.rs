@@ -7,6 +7,7 @@ use fencedlock_catalog::findings::{
 use fencedlock_core::api::{LockClass, Problem};
 use fencedlock_rules::verdict::{fenced::Fencing, lock::LockEvaluation};
 use fencedlock_source::{LockSite, SourceLocks};
+use k8s_openapi::jiff::Timestamp;
 
 use super::{
     details::{EvaluatedBoundary, Ownership},
@@ -32,6 +33,10 @@ pub struct EvaluatedLock {
     pub judged: LockEvaluation,
     /// `spec.purpose`: the damage that concurrent owners would cause.
     pub purpose: Option<String>,
+    /// The value of the label that names the lock's team.
+    pub team: Option<Box<str>>,
+    /// The time since which the operator has recorded the same verdict. Cluster audits only.
+    pub verdict_since: Option<Timestamp>,
     /// The required boundaries.
     pub boundaries: Vec<EvaluatedBoundary>,
     /// The ownership history. Cluster audits only.
@@ -42,6 +47,19 @@ pub struct EvaluatedLock {
     pub problems: Vec<Problem>,
     /// The reason for the operator's own verdict. Cluster audits only.
     pub recorded_reason: Option<String>,
+}
+
+impl EvaluatedLock {
+    /// The column REASON. If the operator has reached the same verdict, this is the lock's most urgent problem, as
+    /// kubectl shows it.
+    pub(crate) fn reason_column(&self) -> Option<&str> {
+        let own = self.judged.reason.as_str();
+        if self.recorded_reason.as_deref() == Some(own) {
+            self.problems.first().map(|problem| problem.reason.as_str())
+        } else {
+            Some(own)
+        }
+    }
 }
 
 /// The result of an audit.

@@ -6,7 +6,7 @@
 use fencedlock_core::{
     api::{
         BoundaryType, BoundaryVerdict, Coverage, Fence, FencedLockStatus, KeyFences, OwnerStatus,
-        OwnerTerm, Reason, RefusalGroup, RefusedWrites, WriteBoundaryStatus,
+        OwnerTerm, Reason, RefusalGroup, RefusedWrites, RiskAcceptance, WriteBoundaryStatus,
     },
     epoch::Epoch,
 };
@@ -35,6 +35,21 @@ pub struct EvaluatedBoundary {
     pub checked_at: Option<Timestamp>,
     /// The history of the writes that the boundary refused. Cluster audits only.
     pub refusals: Vec<RefusalGroup>,
+    /// The description of an external receiver.
+    pub receiver: Option<Box<str>>,
+    /// The risk acceptance, even if it has expired.
+    pub acceptance: Option<Box<RiskAcceptance>>,
+}
+
+impl EvaluatedBoundary {
+    /// The boundary's type, with the description of an external receiver.
+    pub(crate) fn store(&self) -> Option<String> {
+        let (type_, ..) = self.judged?;
+        Some(match &self.receiver {
+            Some(receiver) => format!("{type_}: {receiver}"),
+            None => type_.to_string(),
+        })
+    }
 }
 
 /// A boundary's fence and refused writes, as recorded by the operator.
@@ -80,10 +95,15 @@ pub(super) fn summarize_boundaries(
             _ => None,
         };
         let key = (name.0.clone(), required.name.as_str().into());
-        let declared = index.boundaries.get(&key);
-        let status = declared
-            .filter(|_| is_cluster && present.is_some())
-            .and_then(|declared| declared.object.as_ref()?.status.as_deref());
+        let object = index
+            .boundaries
+            .get(&key)
+            .filter(|_| present.is_some())
+            .and_then(|declared| declared.object.as_ref());
+        let spec = object.map(|object| &object.spec);
+        let status = object
+            .filter(|_| is_cluster)
+            .and_then(|object| object.status.as_deref());
 
         let predicted = index
             .predicted_coverage
@@ -106,6 +126,8 @@ pub(super) fn summarize_boundaries(
             keys: status.and_then(|status| status.keys),
             checked_at: status.and_then(|status| Some(status.checked_at.as_ref()?.0)),
             refusals: status.map_or_default(|status| status.refusals.clone()),
+            receiver: spec.and_then(|spec| Some(spec.external.as_ref()?.receiver.as_str().into())),
+            acceptance: spec.and_then(|spec| spec.risk_acceptance.clone().map(Box::new)),
         }
     };
 

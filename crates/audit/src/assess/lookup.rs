@@ -43,7 +43,12 @@ pub struct AuditOptions {
     pub baseline: Option<Baseline>,
     /// Severity overrides by rule ID. `None` disables a rule.
     pub severities: BTreeMap<String, Option<Severity>>,
+    /// The label of a FencedLock that names its team. `None` selects [`DEFAULT_TEAM_LABEL`].
+    pub team_label: Option<String>,
 }
+
+/// The label that names a lock's team, unless the user chooses another.
+pub const DEFAULT_TEAM_LABEL: &str = "team";
 
 pub(super) type LookupKey = (Arc<str>, Arc<str>);
 

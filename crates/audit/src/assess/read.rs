@@ -18,7 +18,7 @@ use fencedlock_core::{
         FencedLock, FencedLockSpec, FencedLockStatus, GROUP, LockClass, VERSION, WriteBoundary,
         WriteBoundarySpec, WriteBoundaryStatus, named_lock,
     },
-    util::text::{is_dns_label, is_dns_subdomain, shorten},
+    util::text::{is_dns_label, is_dns_subdomain, printable, shorten},
 };
 use fencedlock_rules::{
     installation::heartbeat::status_written_at,
@@ -101,10 +101,36 @@ pub struct Declared<K> {
     pub lease: Option<String>,
     /// The value of the annotation that lists the workloads using the lock.
     pub workloads: Option<String>,
+    /// The labels of a FencedLock.
+    pub labels: Labels,
     /// The creation time, for an object from a cluster.
     pub created: Option<Timestamp>,
     /// The time at which the status was last written, for an object from a cluster.
     pub status_written_at: Option<Timestamp>,
+}
+
+/// An object's labels, as lines of `KEY=VALUE`. One allocation holds them all, because there may be tens of
+/// thousands of objects.
+#[derive(Clone, Debug, Default)]
+pub struct Labels(Box<str>);
+
+impl Labels {
+    fn of(object: &Value) -> Self {
+        let labels = object["metadata"]["labels"]
+            .as_object()
+            .into_iter()
+            .flatten();
+        let lines: Vec<_> = labels
+            .filter_map(|(key, value)| Some(printable(&format!("{key}={}", text(value)?))))
+            .collect();
+        Self(lines.join("\n").into())
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<&str> {
+        self.0
+            .lines()
+            .find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
+    }
 }
 
 /// Returns an object's kind, namespace and name.
@@ -306,6 +332,11 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
     let created = value["metadata"]["creationTimestamp"].as_str();
     let managed = Vec::<ManagedFieldsEntry>::deserialize(&value["metadata"]["managedFields"]);
     Declared {
+        labels: if &*id.kind == "FencedLock" {
+            Labels::of(value)
+        } else {
+            Labels::default()
+        },
         id,
         place: place.clone(),
         object: object.and_then(Result::ok).map(O::from),

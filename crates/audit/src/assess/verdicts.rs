@@ -23,7 +23,8 @@ use super::{
     assessment::{Assessment, EvaluatedLock},
     details::{Ownership, summarize_boundaries},
     lookup::{
-        AuditOptions, DeclarationIndex, LookupKey, evaluate_boundary, first_error, lock_facts,
+        AuditOptions, DEFAULT_TEAM_LABEL, DeclarationIndex, LookupKey, evaluate_boundary,
+        first_error, lock_facts,
     },
     read::{BoundaryObject, Declared, LockObject},
     shared_tables::ineffective_fields,
@@ -148,6 +149,10 @@ pub(super) fn assess_lock(
 
     record_declared_findings(&mut result.findings, declared, options.now, findings);
 
+    let verdict_since = status
+        .filter(|status| status.verdict == Some(evaluation.verdict))
+        .and_then(|status| Some(status.verdict_since.as_ref()?.0));
+
     result.locks.push(EvaluatedLock {
         id: declared.id.clone(),
         place: declared.place.clone(),
@@ -155,6 +160,8 @@ pub(super) fn assess_lock(
         lease: declared.lease.clone(),
         judged: evaluation,
         purpose: spec.purpose.clone(),
+        team: team(declared, options),
+        verdict_since,
         boundaries: summarize_boundaries(name, required, index, options.is_cluster),
         ownership: status.map(|status| Box::new(Ownership::from_status(status))),
         fencing,
@@ -185,6 +192,8 @@ fn assess_malformed_lock(
         lease: declared.lease.clone(),
         judged: invalid_verdict(declared),
         purpose: None,
+        team: team(declared, options),
+        verdict_since: None,
         boundaries: Vec::new(),
         ownership: None,
         fencing: options
@@ -193,6 +202,11 @@ fn assess_malformed_lock(
         problems: Vec::new(),
         recorded_reason: None,
     });
+}
+
+fn team(declared: &Declared<LockObject>, options: &AuditOptions) -> Option<Box<str>> {
+    let label = options.team_label.as_deref().unwrap_or(DEFAULT_TEAM_LABEL);
+    declared.labels.get(label).map(Box::from)
 }
 
 /// Records the findings of a lock or boundary at its place, and applies its suppressions.

@@ -7,7 +7,7 @@ use fencedlock_core::{
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
-use super::html::{isolated, utc};
+use super::html::{isolated, text, utc};
 use crate::assess::{assessment::EvaluatedLock, details::EvaluatedBoundary};
 
 /// Describes a boundary's verdict and the age of its last proof.
@@ -46,13 +46,13 @@ pub(super) fn render(lock: &EvaluatedLock, now: Timestamp) -> Markup {
 
 fn panel(boundary: &EvaluatedBoundary, now: Timestamp) -> Markup {
     let name = &*boundary.name;
-    let Some((type_, ..)) = boundary.judged else {
+    let Some(store) = boundary.store() else {
         return html! { p { "Write boundary " b { (isolated(name)) } " does not exist, or refers to another lock" } };
     };
 
     html! {
         p {
-            "Write boundary " b { (isolated(name)) } " (" (type_) "): " (proof_summary(boundary, now))
+            "Write boundary " b { (isolated(name)) } " (" (text(store)) "): " (proof_summary(boundary, now))
             @if let Some(at) = boundary.checked_at {
                 " " small { "checked " (age(at, now)) " ago" }
             }
@@ -69,6 +69,9 @@ fn panel(boundary: &EvaluatedBoundary, now: Timestamp) -> Markup {
                     (fence.epoch)
                     @if let Some(at) = &fence.activated_at { " since " (utc(at.0)) " UTC" }
                 }
+            }
+            @if let Some(acceptance) = &boundary.acceptance {
+                @for (label, value) in acceptance.rows() { dt { (label) } dd { (isolated(value)) } }
             }
             @if let Some(coverage) = &boundary.coverage {
                 @for (label, value) in coverage.rows() { dt { (label) } dd { (isolated(value)) } }

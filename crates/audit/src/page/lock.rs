@@ -128,7 +128,11 @@ fn summary(view: &LockView<'_>, history: &History<'_>, context: &PageContext) ->
         span.badge.icon { (view.protection.label()) } " "
         span.name {
             (isolated(&lock.id.namespace)) "/" b { (isolated(&lock.id.name)) } " "
-            small { (class_label(lock.class)) " · " (format!("{:?}", lock.judged.verdict)) }
+            small {
+                @if let Some(team) = &lock.team { (isolated(team)) " · " }
+                (class_label(lock.class)) " · " (format!("{:?}", lock.judged.verdict))
+                @if let Some(since) = lock.verdict_since { " for " (age(since, context.now)) }
+            }
         }
         " "
         span {

@@ -36,6 +36,7 @@ fn assess(objects: &[Value], is_cluster: bool) -> Assessment {
         is_cluster,
         baseline: None,
         severities: [].into(),
+        team_label: None,
     })
 }
 
@@ -551,6 +552,7 @@ fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
         is_cluster: true,
         baseline: None,
         severities: [].into(),
+        team_label: None,
     };
     let mut assessment = input.evaluate(&options);
     // The sample has no operator, and so no heartbeat.

@@ -5,7 +5,7 @@ use std::{
     str::FromStr,
 };
 
-use super::{TerminalStyle, json, junit, policy_report, sarif, table};
+use super::{TerminalStyle, json, junit, policy_report, register, sarif, table};
 use crate::{
     assess::{assessment::Assessment, lookup::AuditOptions},
     page,
@@ -21,11 +21,13 @@ pub enum Format {
     JUnit,
     PolicyReport,
     Html,
+    Markdown,
+    Csv,
 }
 
 /// A name that is not that of a [`Format`].
 #[derive(Debug, thiserror::Error)]
-#[error("{0:?} is not one of table, json, sarif, junit, policyreport, html")]
+#[error("{0:?} is not one of table, json, sarif, junit, policyreport, html, markdown, csv")]
 pub struct UnknownFormat(String);
 
 impl FromStr for Format {
@@ -39,6 +41,8 @@ impl FromStr for Format {
             "junit" => Self::JUnit,
             "policyreport" => Self::PolicyReport,
             "html" => Self::Html,
+            "markdown" => Self::Markdown,
+            "csv" => Self::Csv,
             other => return Err(UnknownFormat(other.to_owned())),
         })
     }
@@ -73,6 +77,8 @@ impl AuditReport<'_> {
                 let page = page::render(result, options.now, &filter, PageMode::File);
                 out.write_all(page.as_bytes())
             }
+            Format::Markdown => register::write_markdown(out, result),
+            Format::Csv => register::write_csv(out, result),
         }
     }
 }
@@ -132,6 +138,7 @@ mod tests {
             is_cluster: false,
             baseline: None,
             severities: BTreeMap::new(),
+            team_label: None,
         };
         let first = manifests().evaluate(&options);
         options.baseline = Some(Baseline::new(

@@ -12,7 +12,7 @@ use fencedlock_catalog::{
     systems::Risk,
 };
 use fencedlock_core::{
-    api::{Coverage, Fenced, LockClass, Verdict},
+    api::{BoundaryVerdict, Coverage, Fenced, LockClass, RiskAcceptance, Verdict},
     util::schemas::TimeSchema,
 };
 use fencedlock_source::{Fenceable, LockSite, PossibleKind, PossibleLock};
@@ -24,6 +24,7 @@ use super::{counts::FindingCounts, undeclared};
 use crate::{
     assess::{
         assessment::{Assessment, EvaluatedLock},
+        details::EvaluatedBoundary,
         file_summary::{ReadCounts, Unread, UnreadKind},
         lookup::AuditOptions,
     },
@@ -234,7 +235,17 @@ struct Lock<'a> {
     /// The lock's class; absent if the declaration cannot be parsed.
     #[serde(skip_serializing_if = "Option::is_none")]
     class: Option<LockClass>,
+    /// The value of the label that `--team-label` names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    team: Option<&'a str>,
+    /// The damage that concurrent owners would cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    purpose: Option<&'a str>,
     verdict: Verdict,
+    /// The time since which the operator has recorded this verdict. Absent for manifests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    verdict_since: Option<Time>,
     /// The machine-readable reason for the verdict.
     reason: &'a str,
     message: &'a str,
@@ -245,12 +256,33 @@ struct Lock<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     fenced: Option<Fenced>,
     boundaries: Boundaries,
+    /// The boundaries that the lock lists, or that refer to it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    write_boundaries: Vec<Boundary<'a>>,
     /// The targets that the worker may write and what protects them, by boundary name. Boundaries that were
     /// not checked are absent.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     coverage: BTreeMap<&'a str, &'a Coverage>,
     #[serde(skip_serializing_if = "Option::is_none")]
     at: Option<At<'a>>,
+}
+
+/// A write boundary of a lock. A missing or unreadable one has only a name.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct Boundary<'a> {
+    name: &'a str,
+    /// The type, with the description of an external receiver.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    store: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict: Option<BoundaryVerdict>,
+    /// The time of the last complete proof, even if it is no longer valid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    proven_at: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    risk_acceptance: Option<&'a RiskAcceptance>,
 }
 
 /// Counts of the boundaries that determine a lock's verdict.
@@ -433,18 +465,32 @@ fn lock(lock: &EvaluatedLock) -> Lock<'_> {
         namespace: &lock.id.namespace,
         name: &lock.id.name,
         class: lock.class,
+        team: lock.team.as_deref(),
+        purpose: lock.purpose.as_deref(),
         verdict: lock.judged.verdict,
+        verdict_since: lock.verdict_since.map(Time),
         reason: lock.judged.reason.as_str(),
         message: &lock.judged.message,
         compliant: lock.judged.compliant.as_str(),
         fenced: lock.fencing.as_ref().map(|fencing| fencing.fenced),
         boundaries: Boundaries { good, all },
+        write_boundaries: lock.boundaries.iter().map(boundary).collect(),
         coverage: lock
             .boundaries
             .iter()
             .filter_map(|boundary| Some((&*boundary.name, boundary.coverage.as_deref()?)))
             .collect(),
         at: location(&lock.place),
+    }
+}
+
+fn boundary(boundary: &EvaluatedBoundary) -> Boundary<'_> {
+    Boundary {
+        name: &boundary.name,
+        store: boundary.store(),
+        verdict: boundary.judged.map(|(_, verdict, _)| verdict),
+        proven_at: boundary.proven_at.map(Time),
+        risk_acceptance: boundary.acceptance.as_deref(),
     }
 }
 

@@ -8,6 +8,7 @@ mod junit;
 mod next_commands;
 mod policy_report;
 mod possible;
+mod register;
 mod sarif;
 pub mod table;
 mod undeclared;

@@ -422,7 +422,7 @@ fn verdict_row(lock: &EvaluatedLock) -> Vec<String> {
         lock.class
             .map_or_else(|| "?".to_owned(), |class| format!("{class:?}")),
         format!("{:?}", lock.judged.verdict),
-        lock.judged.reason.into(),
+        lock.reason_column().unwrap_or_default().to_owned(),
         format!("{good}/{all}"),
     ];
     row.extend(lock.fencing.as_ref().map(Fencing::column));
@@ -554,6 +554,7 @@ mod tests {
             is_cluster: false,
             baseline: None,
             severities: BTreeMap::new(),
+            team_label: None,
         };
         project.evaluate(&options)
     }

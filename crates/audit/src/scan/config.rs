@@ -33,6 +33,8 @@ pub struct AuditConfig {
     severities: BTreeMap<String, SeverityOverride>,
     pub baseline: Option<String>,
     pub namespace: Option<String>,
+    /// The label of a FencedLock that names its team.
+    pub team_label: Option<String>,
     /// The warning period before a risk acceptance expires. Defaults to 30 days.
     expires_soon: Option<ShortDuration>,
     #[serde(default)]

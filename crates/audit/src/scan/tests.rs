@@ -41,6 +41,7 @@ fn audit((fence, text): (&str, &str)) -> Assessment {
         is_cluster: fence == "yaml cluster",
         baseline: None,
         severities: std::collections::BTreeMap::new(),
+        team_label: None,
     };
     // `yaml baseline NAME` adds a baseline with one correctness-critical lock of that name.
     if let Some(name) = fence.strip_prefix("yaml baseline ") {

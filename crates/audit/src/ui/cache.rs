@@ -215,6 +215,7 @@ impl ClusterCache {
             is_cluster: true,
             baseline: None,
             severities: BTreeMap::new(),
+            team_label: None,
         };
 
         let mut assessment = input.evaluate(&options);

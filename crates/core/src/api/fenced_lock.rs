@@ -114,9 +114,9 @@ pub enum TokenKind {
         type_ = "string",
         json_path = ".status.problems[0].reason"
     ),
-    printcolumn(name = "Holder", type_ = "string", json_path = ".status.holderName"),
-    printcolumn(name = "Grant", type_ = "string", json_path = ".status.owner.grant"),
-    printcolumn(name = "Proven", type_ = "date", json_path = ".status.provenAt"),
+    printcolumn(name = "Holder", type_ = "string", json_path = ".status.holderName", priority = 1),
+    printcolumn(name = "Grant", type_ = "string", json_path = ".status.owner.grant", priority = 1),
+    printcolumn(name = "Proven", type_ = "date", json_path = ".status.provenAt", priority = 1),
     printcolumn(
         name = "Age",
         type_ = "date",
@@ -310,6 +310,10 @@ pub struct FencedLockStatus {
     /// The result of evaluating the lock's fencing, as of `provenAt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
+    /// The time since which the operator has recorded this verdict without a gap. An earlier version may have had it for longer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub verdict_since: Option<Time>,
     /// The machine-readable reason for the verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]

@@ -224,6 +224,18 @@ pub struct RiskAcceptance {
     pub expires: Time,
 }
 
+impl RiskAcceptance {
+    /// The labelled facts that a report shows.
+    pub fn rows(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let owner = format!(
+            "{}, until {}: {}",
+            self.accepted_by, self.expires.0, self.reason
+        );
+        let compensation = self.compensation.clone().map(|text| ("Compensation", text));
+        [("Accepted by", owner)].into_iter().chain(compensation)
+    }
+}
+
 /// Reads `spec.lockRef.name` from raw JSON, because a malformed WriteBoundary still counts for its lock.
 pub fn named_lock(object: &serde_json::Value) -> Option<&str> {
     object

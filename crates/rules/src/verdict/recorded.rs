@@ -189,6 +189,7 @@ impl<'a> Withdrawal<'a> {
     fn verdict(self, status: &mut FencedLockStatus, verdict: Verdict) {
         if status.verdict >= Some(Verdict::RiskAccepted) {
             status.verdict = Some(verdict);
+            status.verdict_since = None;
             status.reason = Some(self.reason.into());
             for type_ in [on_lock::COMPLIANT, on_lock::BOUNDARY_ENFORCED] {
                 self.condition(&mut status.conditions, type_);

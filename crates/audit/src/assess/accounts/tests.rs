@@ -112,6 +112,7 @@ fn options(is_cluster: bool) -> AuditOptions {
         is_cluster,
         baseline: None,
         severities: BTreeMap::new(),
+        team_label: None,
     }
 }
 

@@ -102,6 +102,7 @@ fn options(baseline: Option<Baseline>) -> AuditOptions {
         is_cluster: false,
         baseline,
         severities: BTreeMap::new(),
+        team_label: None,
     }
 }
 

@@ -66,6 +66,7 @@ fn assess(container: &Value, may_write_leases: bool, more: &[Value]) -> Assessme
         is_cluster: false,
         baseline: None,
         severities: BTreeMap::new(),
+        team_label: None,
     };
     input.evaluate(&options)
 }

@@ -66,6 +66,7 @@ pub(super) fn next_status(
     let mut status = FencedLockStatus {
         observed_generation: observed.lock.metadata.generation,
         verdict: Some(evaluation.verdict),
+        verdict_since: Some(verdict_since(evaluation.verdict, before, observed.now)),
         reason: Some(evaluation.reason.into()),
         fenced,
         fenced_as,
@@ -102,6 +103,18 @@ pub(super) fn next_status(
     status.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
 
     (status, stalls_at)
+}
+
+/// The next `status.verdictSince`. A verdict that expired while no operator ran starts again.
+fn verdict_since(verdict: Verdict, before: &FencedLockStatus, now: Timestamp) -> Time {
+    let has_expired = before
+        .valid_until
+        .as_ref()
+        .is_some_and(|until| until.0 < now);
+    let has_lasted = before.verdict == Some(verdict) && !has_expired;
+
+    let since = before.verdict_since.clone().filter(|_| has_lasted);
+    since.unwrap_or_else(|| Time(truncate_to_seconds(now)))
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
@@ -292,4 +305,28 @@ fn boundary_status(
     }
 
     status
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_verdict_starts_again_when_it_changes_or_has_expired() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let before = FencedLockStatus {
+            verdict: Some(Verdict::Enforced),
+            verdict_since: Some(Time(at(10))),
+            valid_until: Some(Time(at(100))),
+            ..FencedLockStatus::default()
+        };
+
+        for (verdict, now, since) in [
+            (Verdict::Enforced, 50, 10),
+            (Verdict::Violated, 50, 50),
+            (Verdict::Enforced, 101, 101),
+        ] {
+            assert_eq!(verdict_since(verdict, &before, at(now)).0, at(since));
+        }
+    }
 }

@@ -1,0 +1,206 @@
+//! The register as one table, in Markdown or CSV: a row for each write boundary, and for each lock without one.
+
+use std::io::{self, Write};
+
+use fencedlock_core::util::text::printable;
+
+use crate::{
+    assess::{
+        assessment::{Assessment, EvaluatedLock},
+        details::EvaluatedBoundary,
+    },
+    inventory::UndeclaredLock,
+};
+
+const HEADINGS: [&str; 15] = [
+    "Namespace",
+    "Lock",
+    "Team",
+    "Class",
+    "Purpose",
+    "Verdict",
+    "Reason",
+    "Since",
+    "Boundary",
+    "Store",
+    "Boundary verdict",
+    "Last proof",
+    "Accepted by",
+    "Acceptance expires",
+    "Compensation",
+];
+
+/// The values of [`HEADINGS`]. Missing ones are empty.
+type Row = Vec<String>;
+
+pub(super) fn write_markdown(out: &mut impl Write, result: &Assessment) -> io::Result<()> {
+    // The file is read without the terminal's output, so it repeats the reasons to doubt it.
+    for note in &result.unread {
+        writeln!(out, "> Note: {}\n", markdown_text(&one_line(note)))?;
+    }
+
+    writeln!(out, "| {} |", HEADINGS.join(" | "))?;
+    writeln!(out, "|{}", "---|".repeat(HEADINGS.len()))?;
+    for row in rows(result, markdown_text) {
+        writeln!(out, "| {} |", row.join(" | "))?;
+    }
+    Ok(())
+}
+
+pub(super) fn write_csv(out: &mut impl Write, result: &Assessment) -> io::Result<()> {
+    // The library's error would hide that the reader has closed a pipe.
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    writer.write_record(HEADINGS)?;
+    for row in rows(result, spreadsheet_text) {
+        writer.write_record(row)?;
+    }
+
+    writer.flush()?;
+    out.write_all(writer.get_ref())
+}
+
+/// The declared locks and then the undeclared ones, with each cell on one line and escaped.
+fn rows(result: &Assessment, escape: fn(&str) -> String) -> impl Iterator<Item = Row> {
+    let declared = result.locks.iter().flat_map(declared_rows);
+    let undeclared = UndeclaredLock::all(&result.unclassified, &result.source.sites)
+        .into_iter()
+        .map(|lock| undeclared_row(&lock));
+
+    declared.chain(undeclared).map(move |mut row| {
+        row.resize(HEADINGS.len(), String::new());
+        row.iter().map(|cell| escape(&one_line(cell))).collect()
+    })
+}
+
+fn declared_rows(lock: &EvaluatedLock) -> Vec<Row> {
+    let own = vec![
+        lock.id.namespace.to_string(),
+        lock.id.name.to_string(),
+        cell(lock.team.as_ref()),
+        cell(lock.class.map(|class| format!("{class:?}"))),
+        cell(lock.purpose.as_ref()),
+        format!("{:?}", lock.judged.verdict),
+        cell(lock.reason_column()),
+        cell(lock.verdict_since),
+    ];
+    if lock.boundaries.is_empty() {
+        return vec![own];
+    }
+
+    lock.boundaries
+        .iter()
+        .map(|boundary| [own.clone(), boundary_cells(boundary)].concat())
+        .collect()
+}
+
+fn boundary_cells(boundary: &EvaluatedBoundary) -> Row {
+    let verdict = boundary
+        .judged
+        .map(|(_, verdict, _)| format!("{verdict:?}"));
+    let acceptance = boundary.acceptance.as_deref();
+
+    vec![
+        boundary.name.to_string(),
+        cell(boundary.store()),
+        verdict.unwrap_or_else(|| "Missing".to_owned()),
+        cell(boundary.proven_at),
+        cell(acceptance.map(|risk| &risk.accepted_by)),
+        cell(acceptance.map(|risk| risk.expires.0)),
+        cell(acceptance.and_then(|risk| risk.compensation.as_ref())),
+    ]
+}
+
+/// A lock that no FencedLock declares. Its place tells apart locks with the same name or without one.
+fn undeclared_row(lock: &UndeclaredLock<'_>) -> Row {
+    let object = lock.detected.first().map(|found| &found.object);
+    let place = object.map_or_else(
+        || {
+            cell(
+                lock.sites
+                    .first()
+                    .map(|site| format!("{}:{}", site.place.file, site.place.line)),
+            )
+        },
+        |object| format!("{}/{}", object.kind, object.name),
+    );
+    let name = lock
+        .name()
+        .map_or_else(|| lock.kind(), |name| format!("{} {name}", lock.kind()));
+
+    let mut row = vec![
+        cell(object.map(|object| &object.namespace)),
+        format!("{name} ({place})"),
+    ];
+    row.extend(["", "", "", "Unclassified"].map(str::to_owned));
+    row
+}
+
+fn cell(value: Option<impl ToString>) -> String {
+    value.map_or_default(|value| value.to_string())
+}
+
+fn one_line(text: &str) -> String {
+    printable(&text.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+/// Escapes what would end the cell, or start markup, a formula or a link.
+fn markdown_text(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if r"\|`*_~[]<>&$#@{}".contains(character) {
+            escaped.push('\\');
+        }
+        escaped.push(character);
+    }
+
+    escaped.replace("://", r"\://").replace("www.", r"www\.")
+}
+
+/// Puts an apostrophe before what a spreadsheet would run as a formula. In many regions, a semicolon starts a cell too.
+fn spreadsheet_text(text: &str) -> String {
+    let defuse = |part: &str| {
+        let start = part.trim_start_matches([' ', '"']);
+        if start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) {
+            format!("'{part}")
+        } else {
+            part.to_owned()
+        }
+    };
+
+    text.split(';').map(defuse).collect::<Vec<_>>().join(";")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn markup_is_escaped_and_ordinary_text_is_not() {
+        for (text, expected) in [
+            (r"a|b \| c", r"a\|b \\\| c"),
+            ("![x](y) <img> **z**", r"!\[x\](y) \<img\> \*\*z\*\*"),
+            ("https://www.example.com", r"https\://www\.example.com"),
+            (
+                "Refund it (by hand), 2027-03-31T00:00:00Z.",
+                "Refund it (by hand), 2027-03-31T00:00:00Z.",
+            ),
+        ] {
+            assert_eq!(markdown_text(text), expected);
+        }
+    }
+
+    #[test]
+    fn a_formula_is_defused_and_ordinary_text_is_not() {
+        for (text, expected) in [
+            ("=1+1", "'=1+1"),
+            ("\t\n@SUM(A1)", "'@SUM(A1)"),
+            ("refund; -2+3;\"=4", "refund;' -2+3;'\"=4"),
+            (
+                "refund; mail on-call@example.com, 1+1=2",
+                "refund; mail on-call@example.com, 1+1=2",
+            ),
+        ] {
+            assert_eq!(spreadsheet_text(&one_line(text)), expected);
+        }
+    }
+}
