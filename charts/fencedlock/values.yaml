@@ -159,6 +159,14 @@ podDisruptionBudget:
 
 admission:
   # ValidatingAdmissionPolicies: a user who registers a WriteBoundary must be allowed to read its Secret and to change its targets, and
-  # needs the verb `acceptrisk` to accept a risk. A lock's `podNamespace` needs `get` on its pods. They also warn at `kubectl apply`. Installing
+  # needs the verb `acceptrisk` to accept a risk or to weaken a critical lock. A lock's `podNamespace` needs `get` on its pods. They also warn at `kubectl apply`. Installing
   # them needs cluster-wide permissions.
   enabled: true
+  # Deleting a critical lock or any WriteBoundary needs `acceptrisk`, unless its namespace is being deleted. Give the verb to what prunes them.
+  protectDeletions: false
+  # Switching a boundary from mode Enforce to Observe needs `acceptrisk`. That switch ends a lock-out, so give the verb to whoever is on call.
+  protectEnforce: false
+  # A lock that is created as critical, or becomes so, must list a boundary.
+  requireBoundary: false
+  # The longest term of a new or changed risk acceptance, in days. 0 sets no limit.
+  maxAcceptanceDays: 0

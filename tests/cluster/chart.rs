@@ -1,6 +1,7 @@
 //! The Helm chart: manifest validity on a real API server, roles and admission policies.
 
 mod least_privilege;
+mod protection;
 mod upgrade;
 
 use fencedlock_lab::Lab;
@@ -28,6 +29,7 @@ fn all_options_on(namespaces: &[&str]) -> Value {
         "podLabels": {"c": "d"},
         "nodeSelector": {"e": "f"},
         "tolerations": [{"operator": "Exists"}],
+        "admission": {"protectDeletions": true, "protectEnforce": true, "requireBoundary": true, "maxAcceptanceDays": 90},
         "priorityClassName": "system-cluster-critical",
         "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {
             "nodeSelectorTerms": [{"matchExpressions": [{"key": "g", "operator": "Exists"}]}],

@@ -7,7 +7,7 @@ metadata:
     {{- include "fencedlock.labels" . | nindent 4 }}
   annotations:
     {{- $policies := list }}
-    {{- range $template := list "admission" "deletion-warnings" "downgrade-warning" "election-warning" "guard" "writers" }}
+    {{- range $template := list "admission" "deletion-warnings" "downgrade-warning" "election-warning" "guard" "protection" "writers" }}
     {{- $manifests := include (printf "%s/%s.yaml" $.Template.BasePath $template) $ }}
     {{- range regexFindAll `(?m)^kind: Validating\w+\nmetadata:\n  name: \S+` $manifests -1 }}
     {{- $policies = append $policies (trimPrefix "kind: " . | replace "\nmetadata:\n  name: " "/" | replace `"` "") }}
