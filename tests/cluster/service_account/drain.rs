@@ -2,7 +2,7 @@
 //!
 //! Each race has a twin that does not ask, mostly through `inFlight: Ignore`.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use fencedlock_kubernetes::objects::ApiServers;
 use fencedlock_lab::{
@@ -20,7 +20,7 @@ use kube::{Api, Client, ResourceExt, api::Patch, client::Body};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpStream, tcp::OwnedReadHalf},
     sync::watch,
     task::JoinHandle,
 };
@@ -449,15 +449,19 @@ async fn relay(
         io::Result::Ok(())
     });
 
-    let mut buffer = vec![0; 64 * 1024];
-    while let count @ 1.. = from_server.read(&mut buffer).await? {
-        let is_slow_write = has_slow_write(&buffer[..count]);
+    let mut preface = [0; 24];
+    from_server.read_exact(&mut preface).await?;
+    to_etcd.write_all(&preface).await?;
+
+    loop {
+        let frames = read_frames(&mut from_server).await?;
+        let is_slow_write = has_slow_write(&frames);
         if is_slow_write {
             answers.mark_unchanged();
             is_stopped.send_replace(true);
         }
 
-        if is_slow_write || String::from_utf8_lossy(&buffer[..count]).contains(BARRIER) {
+        if is_slow_write || String::from_utf8_lossy(&frames).contains(BARRIER) {
             drop(
                 is_stopped
                     .subscribe()
@@ -465,13 +469,38 @@ async fn relay(
                     .await,
             );
         }
-        to_etcd.write_all(&buffer[..count]).await?;
+        to_etcd.write_all(&frames).await?;
         // The cancellation comes too late: the server's watch on this connection already reports the write.
         if is_slow_write {
             answers.changed().await.map_err(io::Error::other)?;
         }
     }
-    Ok(())
+}
+
+/// Reads one HTTP/2 frame, or as many as it takes to have each request's headers together with its data.
+/// etcd starts a request's deadline at its headers, and would drop a write that was held back without them.
+async fn read_frames(from: &mut OwnedReadHalf) -> io::Result<Vec<u8>> {
+    const HEADERS: u8 = 1;
+    let mut frames = Vec::new();
+    let mut awaiting_data = BTreeSet::new();
+
+    loop {
+        let mut head = [0; 9];
+        from.read_exact(&mut head).await?;
+        let [high, middle, low, kind, _flags, stream @ ..] = head;
+        let mut payload = vec![0; u32::from_be_bytes([0, high, middle, low]) as usize];
+        from.read_exact(&mut payload).await?;
+        frames.extend(head.into_iter().chain(payload));
+
+        if kind == HEADERS {
+            awaiting_data.insert(stream);
+        } else {
+            awaiting_data.remove(&stream);
+        }
+        if awaiting_data.is_empty() {
+            return Ok(frames);
+        }
+    }
 }
 
 fn has_slow_write(data: &[u8]) -> bool {
