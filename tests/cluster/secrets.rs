@@ -419,7 +419,7 @@ mod extended {
             (
                 "bitnami",
                 "reject",
-                "drop owned by fencedlock cascade; drop role fencedlock",
+                "reassign owned by fencedlock to postgres; drop owned by fencedlock; drop role fencedlock",
                 vec![(
                     "ledger-postgresql",
                     json!({"postgres-password": "postgres", "password": "x"}),
