@@ -6,6 +6,21 @@ books_sql() { kubectl exec -n books db -- psql --quiet --tuples-only --no-align 
 start_job() { kubectl create job -n books "$1" --from=cronjob/import > /dev/null; }
 job_has_said() { kubectl logs -n books "job/$1" --container import 2> /dev/null | grep -q "$2"; }
 
+# Prints the loader and the libraries of programs, as PATH_IN_IMAGE=FILE. An image has no ld.so.cache, so each library goes beside libc.
+shared_libraries() {
+  local listing libc name file
+  listing=$(ldd "$@" | sed -nE 's/^\t(\S+)( => (\S+))? \(.*/\1 \3/p' | sort -u)
+  libc=$(awk '$1 == "libc.so.6" { print $2 }' <<< "$listing")
+
+  while read -r name file; do
+    if [[ $name == /* ]]; then
+      echo "${name#/}=$(realpath "$name")"
+    elif [ -n "$file" ]; then
+      echo "$(dirname "${libc#/}")/$name=$(realpath "$file")"
+    fi
+  done <<< "$listing"
+}
+
 # Packs this machine's PostgreSQL and a shell, for these steps and the quickstart. The debug binary finds its shared libraries there too.
 pack_postgres_image() {
   local bin file files=() programs modules debug_binary=()
@@ -14,8 +29,8 @@ pack_postgres_image() {
   bin=$(. hack/lib.sh && system_postgres)
   programs=("$bin"/{initdb,postgres,psql,pg_ctl,pg_isready} /bin/{sh,sleep,touch})
   modules=("$("$bin/pg_config" --pkglibdir)"/{plpgsql,dict_snowball}.so)
-  for file in "${programs[@]}" "${modules[@]}" $(find "$("$bin/pg_config" --sharedir)" -xtype f ! -path '*/man/*') \
-    $(ldd "${programs[@]}" "${debug_binary[@]}" | sed -nE 's/.*[ \t](\/[^ ]+) \(.*/\1/p' | sort -u); do
+  mapfile -t files < <(shared_libraries "${programs[@]}" "${debug_binary[@]}")
+  for file in "${programs[@]}" "${modules[@]}" $(find "$("$bin/pg_config" --sharedir)" -xtype f ! -path '*/man/*'); do
     files+=("${file#/}=$(realpath "$file")")
   done
   echo 'postgres:x:65532:65532::/data:/bin/sh' > "$work/passwd"

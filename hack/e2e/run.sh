@@ -30,8 +30,8 @@ operators() { kubectl get pods -n fencedlock -l app.kubernetes.io/name=fencedloc
 build_debug_binaries() { "${CARGO:-cargo}" build --locked --quiet --workspace --bins --example controller; }
 # Packs a binary of target/debug and its shared libraries into an image: pack_debug_binary PATH IMAGE TAG
 pack_debug_binary() {
-  local binary=${CARGO_TARGET_DIR:-target}/debug/$1 library files=()
-  for library in $(ldd "$binary" | sed -nE 's/.*[ \t]\/([^ ]+) \(.*/\1/p'); do files+=("$library=$(realpath "/$library")"); done
+  local binary=${CARGO_TARGET_DIR:-target}/debug/$1 files
+  mapfile -t files < <(shared_libraries "$binary")
   "$FENCEDLOCK_TOOLS/ociimage" --name "localhost/$2:$3" --entrypoint "/${1##*/}" --out "$work/images/$2.tar" "${1##*/}=$binary" "${files[@]}"
 }
 
