@@ -114,7 +114,7 @@ crds:
 metrics:
   # The port of `/metrics`, `/livez` and `/readyz`.
   port: 8080
-  # The most series that name a lock; 0 names none. Further problems are counted, and alert without a name.
+  # The most series of one metric that name a lock; 0 names none. Further problems are counted, and alert without a name.
   maxLockSeries: 1000
   # The labels of a FencedLock that its series and alerts carry, for routing. `team` becomes `label_team`.
   lockLabels: [team]

@@ -14,7 +14,7 @@ tests=$(mktemp -d)
 trap 'rm -rf "$tests"' EXIT
 cp charts/fencedlock/files/rules.yaml hack/test/alerts-over-weeks.yaml "$tests"
 # One case runs a query of the dashboard, over ten minutes.
-share=$(sed -n 's/\\"/"/g; s/[$]__range/10m/g; s/^ *"expr": "\(.*fencedlock_lock_verdict.*\)",$/\1/p' charts/fencedlock/files/dashboard.json)
+share=$(sed -n 's/\\"/"/g; s/[$]__range/10m/g; s/[$]__interval/1m/g; s/^ *"expr": "\(.*fencedlock_lock_verdict.*\)",$/\1/p' charts/fencedlock/files/dashboard.json)
 sed "s|@SHARE_ENFORCED@|$share|" hack/test/alerts.yaml > "$tests/alerts.yaml"
 "$promtool" check rules "$tests/rules.yaml" > /dev/null
 "$promtool" test rules "$tests"/alerts*.yaml

@@ -439,7 +439,7 @@ tests:
   alert_rule_test:
   - eval_time: 14m
     alertname: FencedLockControllersCannotFailOver
-- name: the dashboard's share of time counts a gap as not Enforced, and lists a lock that never was
+- name: the dashboard's share of time counts a gap and another replica's worse verdict as not Enforced, and lists a lock that never was
   interval: 1m
   input_series:
   - series: fencedlock_lock_verdict{lock_namespace="books",lock="import",class="CorrectnessCritical",verdict="Enforced"}
@@ -448,6 +448,10 @@ tests:
     values: 1x14 stale _ 1x3
   - series: fencedlock_lock_verdict{lock_namespace="books",lock="trial",class="CorrectnessCritical",verdict="Unproven"}
     values: 1x20
+  - series: fencedlock_lock_verdict{lock_namespace="books",lock="split",class="CorrectnessCritical",verdict="Enforced",pod="stale"}
+    values: 1x20
+  - series: fencedlock_lock_verdict{lock_namespace="books",lock="split",class="CorrectnessCritical",verdict="Violated",pod="leader"}
+    values: _x16 1x4
   promql_expr_test:
   - expr: '@SHARE_ENFORCED@'
     eval_time: 20m30s
@@ -455,3 +459,4 @@ tests:
     - {labels: '{lock_namespace="books",lock="import"}', value: 1}
     - {labels: '{lock_namespace="books",lock="payroll"}', value: 0.8}
     - {labels: '{lock_namespace="books",lock="trial"}', value: 0}
+    - {labels: '{lock_namespace="books",lock="split"}', value: 0.5}

@@ -46,7 +46,7 @@ pub(super) struct Args {
     /// Serve /livez, /readyz and /metrics on this address, such as [::]:8080 (default: disabled)
     #[arg(long, env = "FENCEDLOCK_LISTEN", value_name = "ADDRESS:PORT")]
     listen: Option<SocketAddr>,
-    /// The maximum number of metric series that name a lock; 0 names none
+    /// The maximum number of series of one metric that name a lock; 0 names none
     #[arg(
         long,
         env = "FENCEDLOCK_MAX_LOCK_SERIES",

@@ -473,24 +473,24 @@ async fn first_unrefused(
     None
 }
 
-/// The metric names on a page, each with its label names.
+/// The metric names on a page, alone and with each of their label names. A metric may gain labels.
 fn series(page: &str) -> BTreeSet<String> {
     let samples = page
         .lines()
         .filter(|line| !line.starts_with('#') && !line.is_empty());
-    let name = |line: &str| {
+    let names = |line: &str| {
         let (name, labels) = line.split_once('{').map_or_else(
             || (line.split(' ').next().unwrap(), ""),
             |(name, rest)| (name, rest.split('}').next().unwrap()),
         );
-        let labels: Vec<_> = labels
+        labels
             .split("\",")
             .filter_map(|label| label.split_once('='))
-            .map(|(label, _)| label)
-            .collect();
-        format!("{name}{{{}}}", labels.join(","))
+            .map(|(label, _)| format!("{name}{{{label}}}"))
+            .chain([name.to_owned()])
+            .collect::<Vec<_>>()
     };
-    samples.map(name).collect()
+    samples.flat_map(names).collect()
 }
 
 fn recorded_state(lock: &FencedLock) -> Value {

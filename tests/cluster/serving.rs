@@ -173,8 +173,8 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
         &[
             "ProtectionLost",
             "ViolationRepaired",
-            "Observing",
             "Unprotected",
+            "Observing",
         ],
     )
     .await;
@@ -191,8 +191,8 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
                 "ProtectionLost",
                 "ViolationRepaired",
                 problem,
-                "Observing",
                 "Unprotected",
+                "Observing",
             ],
         )
         .await;

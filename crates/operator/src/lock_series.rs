@@ -1,5 +1,5 @@
-//! The only metrics that name objects: each lock's problems and its verdict. One limit bounds their series, and
-//! problems come first, so that healthy locks never take the name from an alert.
+//! The only metrics that name objects: each lock's problems and its verdict. The limit on series applies to each, so
+//! that neither healthy locks take the name from an alert, nor a backlog the history from a healthy lock.
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Instant};
 
@@ -41,6 +41,14 @@ struct Candidate {
     verdict: Option<Verdict>,
 }
 
+/// What one series is about.
+#[derive(Debug, PartialEq, Eq)]
+enum Subject {
+    Lock(Candidate),
+    /// The locks of a class that are beyond the limit.
+    Others(Option<LockClass>),
+}
+
 /// Everything that a scrape could name, if there were no limit.
 struct Candidates {
     problems: [(ProblemLabel, Vec<Candidate>); ProblemLabel::ALL.len()],
@@ -50,42 +58,31 @@ struct Candidates {
 impl Collector for LockCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let shards = self.shards.all();
-        let Candidates {
-            problems,
-            mut locks,
-        } = self.gather(&shards);
-        let mut room = self.metrics.max_lock_series;
+        let Candidates { problems, locks } = self.gather(&shards);
 
-        let help = "1 for each problem of a FencedLock; the series without a lock counts those beyond the limit";
+        let help = "1 for each problem of a FencedLock; a series without a lock counts those beyond the limit";
         let mut metric =
             encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
-        for (problem, mut locks) in problems {
-            let problem = ("problem".to_owned(), format!("{problem:?}"));
-            let unnamed = keep_first(&mut locks, &mut room);
-
-            for lock in &locks {
-                let labels = [vec![problem.clone()], self.labels(lock, &shards)].concat();
-                ConstGauge::new(1).encode(metric.encode_family(&labels)?)?;
-            }
-            if unnamed > 0 {
-                let labels = [problem, ("lock".to_owned(), String::new())];
-                ConstGauge::new(unnamed).encode(metric.encode_family(&labels)?)?;
+        let mut room = self.metrics.max_lock_series;
+        for (problem, locks) in problems {
+            for (lock, count) in name_first(locks, &mut room) {
+                let mut labels = vec![("problem".to_owned(), format!("{problem:?}"))];
+                labels.extend(self.labels(&lock, &shards));
+                ConstGauge::new(count).encode(metric.encode_family(&labels)?)?;
             }
         }
 
-        let help = "1 for each FencedLock, with its current verdict; the series without a lock counts those beyond the limit";
+        let help = "1 for each FencedLock, with its current verdict; a series without a lock counts those beyond the limit";
         let mut metric =
             encoder.encode_descriptor("lock_verdict", help, None, MetricType::Gauge)?;
-        let unnamed = keep_first(&mut locks, &mut room);
-
-        for lock in &locks {
-            let mut labels = self.labels(lock, &shards);
-            let verdict = verdict_label(lock.class.is_some(), lock.verdict);
-            labels.push(("verdict".to_owned(), verdict));
-            ConstGauge::new(1).encode(metric.encode_family(&labels)?)?;
-        }
-        if unnamed > 0 {
-            ConstGauge::new(unnamed).encode(metric.encode_family(&[("lock", "")])?)?;
+        let mut room = self.metrics.max_lock_series;
+        for (lock, count) in name_first(locks, &mut room) {
+            let mut labels = self.labels(&lock, &shards);
+            if let Subject::Lock(lock) = lock {
+                let verdict = verdict_label(lock.class.is_some(), lock.verdict);
+                labels.push(("verdict".to_owned(), verdict));
+            }
+            ConstGauge::new(count).encode(metric.encode_family(&labels)?)?;
         }
         Ok(())
     }
@@ -131,16 +128,21 @@ impl LockCollector {
     }
 
     /// The labels that identify a lock, and those that route its alerts.
-    fn labels(&self, lock: &Candidate, shards: &[Arc<Shard>]) -> Vec<(String, String)> {
-        let (namespace, name) = lock.key.parts();
+    fn labels(&self, subject: &Subject, shards: &[Arc<Shard>]) -> Vec<(String, String)> {
+        let (lock, class) = match subject {
+            Subject::Lock(lock) => (Some(lock), lock.class),
+            Subject::Others(class) => (None, *class),
+        };
+        let (namespace, name) = lock.map_or_default(|lock| lock.key.parts());
+
         // Prometheus gives the label `namespace` to the operator's own pod.
         let mut labels = vec![
             ("lock_namespace".to_owned(), namespace.to_owned()),
             ("lock".to_owned(), name.to_owned()),
-            ("class".to_owned(), kind(lock.class)),
+            ("class".to_owned(), kind(class)),
         ];
 
-        let own = shards[lock.shard].caches.locks.labels(&lock.key);
+        let own = lock.map_or_default(|lock| shards[lock.shard].caches.locks.labels(&lock.key));
         // Two chosen labels can have the same name in Prometheus, which would reject the whole scrape.
         let chosen: BTreeMap<_, _> = self
             .metrics
@@ -177,18 +179,25 @@ fn prometheus_name(label: &str) -> String {
     format!("label_{name}")
 }
 
-/// Keeps as many of the lowest items as there is room for, in order, and uses up that room. Returns how many it dropped.
-fn keep_first<T: Ord>(items: &mut Vec<T>, room: &mut usize) -> i64 {
-    let dropped = items.len().saturating_sub(*room);
-    if dropped > 0 {
-        // There may be 100,000, so only those that stay are sorted.
-        items.select_nth_unstable(*room);
-        items.truncate(*room);
+/// The series for some locks, with their values: one for each lock while there is room, and a count for each class of the others.
+fn name_first(mut locks: Vec<Candidate>, room: &mut usize) -> Vec<(Subject, i64)> {
+    let mut others = BTreeMap::new();
+    if locks.len() > *room {
+        // There may be 100,000, so only those that are named are sorted.
+        locks.select_nth_unstable(*room);
+        for lock in locks.drain(*room..) {
+            *others.entry(lock.class).or_default() += 1;
+        }
     }
 
-    items.sort_unstable();
-    *room -= items.len();
-    i64::try_from(dropped).unwrap_or(i64::MAX)
+    locks.sort_unstable();
+    *room -= locks.len();
+
+    let named = locks.into_iter().map(|lock| (Subject::Lock(lock), 1));
+    let counted = others
+        .into_iter()
+        .map(|(class, count)| (Subject::Others(class), count));
+    named.chain(counted).collect()
 }
 
 #[cfg(test)]
@@ -208,18 +217,24 @@ mod tests {
     #[test]
     fn the_limit_keeps_critical_locks_and_counts_the_others() {
         let critical = |name| candidate(name, LockClass::CorrectnessCritical);
-        let mut locks = vec![
+        let locks = vec![
             critical("c"),
             candidate("a", LockClass::EfficiencyOnly),
             critical("b"),
         ];
         let mut room = 2;
 
-        assert_eq!(keep_first(&mut locks, &mut room), 1);
-        assert_eq!(locks, [critical("b"), critical("c")]);
+        let named = |name| (Subject::Lock(critical(name)), 1);
+        let others = |class, count| (Subject::Others(Some(class)), count);
 
-        assert_eq!(keep_first(&mut locks, &mut room), 2, "the room is used up");
-        assert_eq!(locks, []);
+        assert_eq!(
+            name_first(locks.clone(), &mut room),
+            [named("b"), named("c"), others(LockClass::EfficiencyOnly, 1)]
+        );
+
+        let unnamed = name_first(locks, &mut room);
+        assert_eq!(unnamed.len(), 2, "the room is used up");
+        assert!(unnamed.contains(&others(LockClass::CorrectnessCritical, 2)));
     }
 
     #[test]

@@ -50,9 +50,9 @@ impl ProblemLabel {
         Self::WritesRefused,
         Self::AcceptanceExpired,
         Self::AcceptanceEnds,
+        Self::Unprotected,
         Self::Unenforced,
         Self::Observing,
-        Self::Unprotected,
     ];
 }
 
@@ -213,12 +213,12 @@ mod tests {
 
         assert_eq!(
             of("CorrectnessCritical"),
-            [Unenforced, Observing, Unprotected]
+            [Unprotected, Unenforced, Observing]
         );
         assert_eq!(of("EfficiencyOnly"), []);
         assert_eq!(
             problems(Protection::new(None, &[]), None, now),
-            [Unenforced, Unprotected]
+            [Unprotected, Unenforced]
         );
     }
 
@@ -226,8 +226,8 @@ mod tests {
     fn only_a_lock_that_was_fenced_can_lose_its_protection() {
         let now = Instant::now();
         for (fenced, expected) in [
-            ("No", &[Unenforced, Unprotected][..]),
-            ("Partly", &[ProtectionLost, Unenforced, Unprotected]),
+            ("No", &[Unprotected, Unenforced][..]),
+            ("Partly", &[ProtectionLost, Unprotected, Unenforced]),
         ] {
             let accepted = with_status(
                 "CorrectnessCritical",
@@ -254,7 +254,7 @@ mod tests {
             ),
             (
                 &["RiskAccepted", "Unenforced"],
-                &[ProtectionLost, Unenforced, Unprotected],
+                &[ProtectionLost, Unprotected, Unenforced],
             ),
             (&["Enforced", "NotRequired", "Unproven"], &[Unprotected]),
             (
