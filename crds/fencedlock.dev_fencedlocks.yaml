@@ -864,8 +864,8 @@ spec:
                 type: string
               verdictSince:
                 description: >-
-                  The time since which the operator has recorded this verdict without a gap. An
-                  earlier version may have had it for longer.
+                  The time at which the operator first recorded this verdict, or renewed it after
+                  it had expired. An earlier version may have had it for longer.
                 format: date-time
                 type: string
             type: object

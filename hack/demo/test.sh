@@ -75,7 +75,7 @@ for row in 'cache-rebuild +EfficiencyOnly +NotRequired' 'card-charges +Correctne
   'ledger-import +CorrectnessCritical +Enforced +Yes +1 +[0-9]+s' 'statement 7 \| worker-b' \
   'worker-a: ERROR: +fencedlock: demo/ledger-import=1@worker-a does not own the lock' 'WritesRefused +ledger-db +1 write was refused' \
   'coupon-redlock .* Unenforced +No +TokenNotOrdered' 'dunning-mail .* Unenforced +No +CannotEnforce' '^The data is protected: ' \
-  'report-writer .* Unenforced +No +NoBoundaryRegistered' 'web-controller +CorrectnessCritical +Enforced +Yes +2 +web-1' \
+  'report-writer .* Unenforced +No +NoBoundaryRegistered' 'web-controller +CorrectnessCritical +Enforced +Yes +2 +[0-9]+[sm]' \
   'api-writes +web-controller +ServiceAccount +Enforce +Proven' 'web-0: .*has no active grant for /configmaps:demo:web' '"owner":"web-1"' \
   'has no active grant for /services:demo:web' 'configmap/web annotated' \
   '^7 \| worker-d' '^42 \| worker-e' 'worker-c: ERROR: +fencedlock: demo/report=[0-9]+@[^ ]+ does not own' '^report +CorrectnessCritical +Enforced +Yes' \

@@ -61,12 +61,12 @@ fn csv_has_a_row_for_each_boundary_and_for_each_lock_without_one() {
     assert_eq!(
         audit("", &["-o", "csv"]).lines().collect::<Vec<_>>(),
         [
-            "Namespace,Lock,Team,Class,Purpose,Verdict,Reason,Since,Boundary,Store,Boundary verdict,Last proof,Accepted by,Acceptance expires,Compensation",
+            "Namespace,Lock,Team,Class,Purpose,Verdict,Reason,Verdict since,Boundary,Store,Boundary verdict,Last proof,Accepted by,Acceptance expires,Compensation",
             "shop,cache,,EfficiencyOnly,,NotRequired,NotRequired,,,,,,,,",
             &format!(
                 r#"{lock},bank,External: the bank,RiskAccepted,,treasury,2027-03-31T00:00:00Z,"'=Refund, with a <b>letter</b>""#
             ),
-            &format!("{lock},books,,Missing,,,,"),
+            &format!("{lock},books,,Missing or invalid,,,,"),
             "shop,Lease shop/reaper (Lease/reaper),,,,Unclassified,,,,,,,,,",
         ]
     );
@@ -76,8 +76,12 @@ fn csv_has_a_row_for_each_boundary_and_for_each_lock_without_one() {
 fn markdown_keeps_users_text_in_its_cell() {
     let table = audit("", &["-o", "markdown"]);
 
-    assert_eq!(table.lines().count(), 6, "{table}");
-    for line in table.lines() {
+    assert!(
+        table.starts_with("Locks as of 2027-01-01T00:00:00Z"),
+        "{table}"
+    );
+    assert_eq!(table.lines().count(), 8, "{table}");
+    for line in table.lines().skip(2) {
         assert_eq!(line.replace(r"\|", "").matches('|').count(), 16, "{line}");
     }
     assert!(
@@ -125,5 +129,24 @@ fn the_flag_chooses_the_teams_label_before_the_configuration() {
     assert!(audit(configured, &["-o", "csv"]).contains(",charges,finance,"));
     assert!(
         audit(configured, &["-o", "csv", "--team-label", "team"]).contains(",charges,payments,")
+    );
+}
+
+#[test]
+fn unread_input_has_a_row() {
+    let folder = tempfile::tempdir().unwrap();
+    let broken = folder.path().join("broken.yaml");
+    fs::write(
+        &broken,
+        "apiVersion: fencedlock.dev/v1alpha1\nkind: FencedLock\nspec: {",
+    )
+    .unwrap();
+
+    let register = audit("", &[broken.to_str().unwrap(), "-o", "csv"]);
+
+    let last = register.lines().last().unwrap();
+    assert!(
+        last.starts_with(",Not read: ") && last.contains("broken.yaml,,,,Unknown,"),
+        "{register}"
     );
 }

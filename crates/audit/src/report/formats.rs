@@ -77,7 +77,7 @@ impl AuditReport<'_> {
                 let page = page::render(result, options.now, &filter, PageMode::File);
                 out.write_all(page.as_bytes())
             }
-            Format::Markdown => register::write_markdown(out, result),
+            Format::Markdown => register::write_markdown(out, result, options.now),
             Format::Csv => register::write_csv(out, result),
         }
     }

@@ -249,6 +249,9 @@ struct Lock<'a> {
     /// The machine-readable reason for the verdict.
     reason: &'a str,
     message: &'a str,
+    /// The reason of the most urgent problem that the operator recorded. A good verdict can have one too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<&'a str>,
     /// Whether the verdict meets the class: `True`, `False` or `Unknown`.
     compliant: &'a str,
     /// Whether former owners are refused, whatever risks are accepted. Absent for manifests, which contain no
@@ -471,6 +474,7 @@ fn lock(lock: &EvaluatedLock) -> Lock<'_> {
         verdict_since: lock.verdict_since.map(Time),
         reason: lock.judged.reason.as_str(),
         message: &lock.judged.message,
+        problem: lock.problems.first().map(|problem| problem.reason.as_str()),
         compliant: lock.judged.compliant.as_str(),
         fenced: lock.fencing.as_ref().map(|fencing| fencing.fenced),
         boundaries: Boundaries { good, all },

@@ -2,12 +2,15 @@
 
 use std::io::{self, Write};
 
-use fencedlock_core::util::text::printable;
+use fencedlock_core::util::text::{printable, truncate_to_seconds};
+use k8s_openapi::jiff::Timestamp;
 
+use super::columns::with_others;
 use crate::{
     assess::{
         assessment::{Assessment, EvaluatedLock},
         details::EvaluatedBoundary,
+        file_summary::Unread,
     },
     inventory::UndeclaredLock,
 };
@@ -20,7 +23,7 @@ const HEADINGS: [&str; 15] = [
     "Purpose",
     "Verdict",
     "Reason",
-    "Since",
+    "Verdict since",
     "Boundary",
     "Store",
     "Boundary verdict",
@@ -33,8 +36,14 @@ const HEADINGS: [&str; 15] = [
 /// The values of [`HEADINGS`]. Missing ones are empty.
 type Row = Vec<String>;
 
-pub(super) fn write_markdown(out: &mut impl Write, result: &Assessment) -> io::Result<()> {
-    // The file is read without the terminal's output, so it repeats the reasons to doubt it.
+pub(super) fn write_markdown(
+    out: &mut impl Write,
+    result: &Assessment,
+    now: Timestamp,
+) -> io::Result<()> {
+    // The file is read without the terminal's output, so it says what it is about, and repeats the reasons to doubt it.
+    let scope = markdown_text(&one_line(result.scope.as_deref().unwrap_or("manifests")));
+    writeln!(out, "Locks as of {}: {scope}\n", truncate_to_seconds(now))?;
     for note in &result.unread {
         writeln!(out, "> Note: {}\n", markdown_text(&one_line(note)))?;
     }
@@ -59,17 +68,20 @@ pub(super) fn write_csv(out: &mut impl Write, result: &Assessment) -> io::Result
     out.write_all(writer.get_ref())
 }
 
-/// The declared locks and then the undeclared ones, with each cell on one line and escaped.
+/// The declared locks, the undeclared ones and the unread input, with each cell on one line and escaped.
 fn rows(result: &Assessment, escape: fn(&str) -> String) -> impl Iterator<Item = Row> {
     let declared = result.locks.iter().flat_map(declared_rows);
     let undeclared = UndeclaredLock::all(&result.unclassified, &result.source.sites)
         .into_iter()
         .map(|lock| undeclared_row(&lock));
 
-    declared.chain(undeclared).map(move |mut row| {
-        row.resize(HEADINGS.len(), String::new());
-        row.iter().map(|cell| escape(&one_line(cell))).collect()
-    })
+    declared
+        .chain(undeclared)
+        .chain(unread_rows(result))
+        .map(move |mut row| {
+            row.resize(HEADINGS.len(), String::new());
+            row.iter().map(|cell| escape(&one_line(cell))).collect()
+        })
 }
 
 fn declared_rows(lock: &EvaluatedLock) -> Vec<Row> {
@@ -102,7 +114,7 @@ fn boundary_cells(boundary: &EvaluatedBoundary) -> Row {
     vec![
         boundary.name.to_string(),
         cell(boundary.store()),
-        verdict.unwrap_or_else(|| "Missing".to_owned()),
+        verdict.unwrap_or_else(|| "Missing or invalid".to_owned()),
         cell(boundary.proven_at),
         cell(acceptance.map(|risk| &risk.accepted_by)),
         cell(acceptance.map(|risk| risk.expires.0)),
@@ -135,6 +147,26 @@ fn undeclared_row(lock: &UndeclaredLock<'_>) -> Row {
     row
 }
 
+/// One row for each kind of input that was not read, because it may have further locks.
+fn unread_rows(result: &Assessment) -> Vec<Row> {
+    let unread = result.unread_input();
+    let row = |group: &[Unread]| {
+        let first = &group[0];
+        let name = format!(
+            "Not read: {}",
+            with_others(&first.place.file, group.len() - 1)
+        );
+        ["", &name, "", "", "", "Unknown", &first.reason]
+            .map(str::to_owned)
+            .to_vec()
+    };
+
+    unread
+        .chunk_by(|one, next| one.kind == next.kind)
+        .map(row)
+        .collect()
+}
+
 fn cell(value: Option<impl ToString>) -> String {
     value.map_or_default(|value| value.to_string())
 }
@@ -143,7 +175,7 @@ fn one_line(text: &str) -> String {
     printable(&text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
-/// Escapes what would end the cell, or start markup, a formula or a link.
+/// Escapes what would end the cell, or start markup, a formula or a link to a page.
 fn markdown_text(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {

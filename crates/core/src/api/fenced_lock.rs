@@ -310,7 +310,7 @@ pub struct FencedLockStatus {
     /// The result of evaluating the lock's fencing, as of `provenAt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
-    /// The time since which the operator has recorded this verdict without a gap. An earlier version may have had it for longer.
+    /// The time at which the operator first recorded this verdict, or renewed it after it had expired. An earlier version may have had it for longer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<TimeSchema>")]
     pub verdict_since: Option<Time>,

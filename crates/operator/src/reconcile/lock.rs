@@ -447,6 +447,7 @@ async fn malformed(
     let fields = json!({
         "observedGeneration": generation,
         "verdict": Verdict::Invalid,
+        "verdictSince": null,
         "reason": Reason::Malformed,
         "fenced": Fenced::No,
         "fencedAs": null,
