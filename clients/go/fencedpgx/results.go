@@ -98,7 +98,7 @@ func (b *batchResults) Close() error {
 	return b.err
 }
 
-// plainBatchResults belong to a batch without claims. Since pgx 5.12 that can begin a transaction, in which a hold may follow.
+// plainBatchResults belong to a batch without claims. That can begin a transaction, in which a hold may follow.
 type plainBatchResults struct {
 	pgx.BatchResults
 	begun pgx.Tx

@@ -3,7 +3,6 @@ package fencedpgx
 import (
 	"context"
 	"errors"
-	"reflect"
 	"sync"
 	"time"
 
@@ -94,22 +93,23 @@ func (t *takes) useSpare() (_ *pgxpool.Pool, err error) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	if t.spare == nil {
-		config := t.bounded().Config()
-		// NewWithConfig would panic. Calling New2 would require pgx 5.14 of every application.
-		if options := reflect.ValueOf(config).Elem().FieldByName("New2Options"); options.IsValid() && !options.IsZero() {
-			return nil, errors.New("a pool from pgxpool.New2 gets no spare connections: create it with pgxpool.New or NewWithConfig")
-		}
-		config.MaxConns, config.MinConns = pool.SpareConnections, 0
-		// pgx 5.5 lacks this field.
-		if minIdle := reflect.ValueOf(config).Elem().FieldByName("MinIdleConns"); minIdle.IsValid() {
-			minIdle.SetZero()
-		}
-		if t.spare, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
+		if t.spare, err = newSparePool(t.bounded().Config()); err != nil {
 			return nil, err
 		}
 	}
 	t.users++
 	return t.spare, nil
+}
+
+// newSparePool connects as the application's pool does. pgx accepts a pool's settings only in the constructor that made them.
+func newSparePool(config *pgxpool.Config) (*pgxpool.Pool, error) {
+	if options := config.New2Options; options != nil {
+		options.MaxConns, options.MinConns, options.MinIdleConns = pool.SpareConnections, new(int32(0)), new(int32(0))
+		return pgxpool.New2(context.Background(), config.ConnString(), *options)
+	}
+
+	config.MaxConns, config.MinConns, config.MinIdleConns = pool.SpareConnections, 0, 0
+	return pgxpool.NewWithConfig(context.Background(), config)
 }
 
 func (t *takes) leaveSpare() {

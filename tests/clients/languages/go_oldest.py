@@ -17,7 +17,7 @@ PQ = "github.com/lib/pq@v1.10.9"
 @functools.cache
 def worker_module(libraries: Libraries) -> Path:
     """A new module, which asks for no version of its own."""
-    left_out = shutil.ignore_patterns("go.mod", "go.sum", "sqlite.go", "newest_test.go")
+    left_out = shutil.ignore_patterns("go.mod", "go.sum", "sqlite.go")
     module = shutil.copytree(WORKERS / "go", libraries.directory / "go-oldest", ignore=left_out)
     (module / "go.mod").write_text(f"module test/worker\ngo 1.27.0\nrequire {PQ.replace('@', ' ')}\n")
     require_library(module, os.environ | SETTINGS)

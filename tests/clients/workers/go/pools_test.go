@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/lib/pq"
 
+	fencedlock "fencedlock.dev/clients/go"
 	"fencedlock.dev/clients/go/fencedpgx"
 	"fencedlock.dev/clients/go/fencedsql"
 )
@@ -123,4 +124,27 @@ func TestPgxTakeLetsASlowConnectionOfThePoolBeginAndClosesItsSpareOne(t *testing
 	}))
 	f.equal(pool.Stat().NewConnsCount(), int64(1))
 	f.eventually("select count(*) = 1 from pg_stat_activity where application_name = '" + f.key + "'")
+}
+
+func TestPgxFullPoolFromNew2GetsSpareConnectionsWithItsHooks(t *testing.T) {
+	f := setUp(t, "1")
+	var connections atomic.Int32
+	count := func(context.Context, *pgx.Conn) error { connections.Add(1); return nil }
+	pool, err := pgxpool.New2(f.ctx, url()+"&pool_max_conns=1", pgxpool.Options{AfterConnect: count})
+	f.ok(err)
+	defer pool.Close()
+	db := fencedpgx.Wrap(pool)
+	f.db, f.fences = pgxDatabase{db}, db.Fences()
+
+	only, err := pool.Acquire(f.ctx)
+	f.ok(err)
+	defer only.Release()
+	f.ok(f.hold(func(context.Context) error { return nil }))
+	only.Release()
+	f.equal(connections.Load() > 1, true)
+	f.equal(pool.Config().New2Options.MaxConns, int32(0))
+
+	f.ok(f.hold(f.write))
+	f.is(f.staleHold(f.write), fencedlock.ErrLostOwnership)
+	f.equal(f.rows(), 1)
 }
