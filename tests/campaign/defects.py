@@ -21,7 +21,7 @@ PROGRAM: dict[str, Patches] = {
     "activation-without-lock": [NO_SECOND_LOCK, ("lock table only @schema@.@fence@ in exclusive mode;", "")],
     "unchanged-without-standby": [("select lo_unlink(lo_create(0))", "select 1")],
     "former-owner-stays": [("perform setval(@claim_oid@, coalesce(hashtextextended(mine, 0), 0), mine is not null);", "")],
-    "policy-refuses-only-probes": [("exists(fence, fence.name('owner:'", "exists(fence,!fence.name('owner:'")],
+    "policy-refuses-only-probes": [("&& (${fence}.name('owner:'", "&&(!${fence}.name('owner:'")],
     "trigger-sought-anywhere": [("t.tgrelid = g.oid and t.tgname", "t.tgname")],
     "token-not-compared": [("if next < reached or", "if false or")],
     "other-writers-checked": [("<>) all (@shared_with@", ">=) all (@shared_with@"), ("and (@is_other_writer@)", "and false")],
