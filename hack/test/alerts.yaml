@@ -164,11 +164,13 @@ tests:
   - alertname: FencedLockWritesWithoutClaim
     eval_time: 16m
     exp_alerts: []
-- name: refused writes alert, and cease to when there are no more
+- name: refused writes alert, also while the operator restarts, and cease to when there are no more
   interval: 1m
   input_series:
   - series: fencedlock_lock_problem{problem="WritesRefused",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
-    values: _x5 1x14 stale
+    values: _x5 1x8 stale
+  - series: fencedlock_lock_problem{problem="WritesRefused",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="b"}
+    values: _x17 1x2 stale
   alert_rule_test:
   - alertname: FencedLockWritesRefused
     eval_time: 4m
@@ -180,9 +182,31 @@ tests:
       exp_annotations:
         summary: A write boundary refuses writes
         description: >-
-          Lock books/import has a boundary that refused writes within 15 minutes, or would have in mode Observe: a former owner resumed, or a client sends no claim. See which: fencedlock status import -n books
+          Lock books/import has a boundary that refused writes within 20 minutes, or would have in mode Observe: a former owner resumed, or a client sends no claim. See which: fencedlock status import -n books
   - alertname: FencedLockWritesRefused
-    eval_time: 21m
+    eval_time: 25m
+    exp_alerts: []
+- name: a long trial alerts as soon as the operator reports it, also while that restarts, and until the trial ends
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="StaysInObserve",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="a"}
+    values: _x5 1 stale
+  - series: fencedlock_lock_problem{problem="StaysInObserve",lock_namespace="books",lock="import",class="CorrectnessCritical",label_team="import-team",pod="b"}
+    values: _x9 1 stale
+  alert_rule_test:
+  - alertname: FencedLockStaysInObserve
+    eval_time: 4m
+    exp_alerts: []
+  - alertname: FencedLockStaysInObserve
+    eval_time: 8m
+    exp_alerts:
+    - exp_labels: {severity: warning, lock_namespace: books, lock: import, class: CorrectnessCritical, label_team: import-team}
+      exp_annotations:
+        summary: A critical lock stays in mode Observe
+        description: >-
+          Lock books/import has had a boundary in mode Observe for 14 days, which refuses no former owner. See whether mode Enforce is safe: fencedlock status import -n books
+  - alertname: FencedLockStaysInObserve
+    eval_time: 15m
     exp_alerts: []
 - name: a lock that nothing enforces alerts after a quarter of an hour, also beside a backlog
   interval: 1m

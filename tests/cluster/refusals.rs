@@ -177,6 +177,11 @@ async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that
     let status = until_status_shows(&lab, |status| !status.contains("To fix")).await;
     assert!(status.contains("2 writes without a claim"), "{status}");
     eventually("the metric to end", async || !has_series().await).await;
+
+    // A new process has seen no refusal itself.
+    operator.stop().await;
+    let operator = lab.operator_with_short_timers().await;
+    serving::until(&operator, "/metrics", |_, page| page.contains(series)).await;
 }
 
 mod extended {

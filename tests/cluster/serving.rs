@@ -168,16 +168,19 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
         .unwrap();
     until_problems("Enforced", &["ViolationRepaired"]).await;
     lab.patch_boundary("db", json!({"mode": "Observe"})).await;
-    until_problems(
-        "Unproven",
-        &[
-            "ProtectionLost",
-            "ViolationRepaired",
-            "Unprotected",
-            "Observing",
-        ],
-    )
-    .await;
+    let mut problems = vec!["ProtectionLost", "ViolationRepaired", "Unprotected"];
+    until_problems("Unproven", &problems).await;
+
+    // The trial began before this process did.
+    let since = Timestamp::now() - SignedDuration::from_hours(24 * 14);
+    let patch = json!({"status": {"observingSince": format!("{since:.0}")}}).to_string();
+    let command = ["patch", "wb", "db", "--subresource=status", "--type=merge"];
+    lab.plane.kubectl(
+        &[&command[..], &["-n", &lab.namespace, "-p", &patch]].concat(),
+        "",
+    );
+    problems.push("StaysInObserve");
+    until_problems("Unproven", &problems).await;
 
     for (days, problem) in [(10, "AcceptanceEnds"), (-1, "AcceptanceExpired")] {
         let expires = Timestamp::now() + SignedDuration::from_hours(24 * days);
@@ -192,7 +195,7 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
                 "ViolationRepaired",
                 problem,
                 "Unprotected",
-                "Observing",
+                "StaysInObserve",
             ],
         )
         .await;

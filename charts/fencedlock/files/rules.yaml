@@ -61,13 +61,14 @@ groups:
       description: >-
         {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a guard that refuses writes without a claim. A worker runs without the lock, a controller elects no leader, or another application writes its tables. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockWritesRefused
-    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="WritesRefused"})
+    # The range keeps the alert firing while the operator restarts.
+    expr: max by (lock_namespace, lock, class, label_team) (last_over_time(fencedlock_lock_problem{problem="WritesRefused"}[5m]))
     labels:
       severity: warning
     annotations:
       summary: A write boundary refuses writes
       description: >-
-        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a boundary that refused writes within 15 minutes, or would have in mode Observe: a former owner resumed, or a client sends no claim. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a boundary that refused writes within 20 minutes, or would have in mode Observe: a former owner resumed, or a client sends no claim. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockUnenforced
     expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="Unenforced"})
     for: 15m
@@ -78,9 +79,8 @@ groups:
       description: >-
         {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} is critical or has no readable class, and has been Unenforced or Invalid for 15 minutes. See why: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockStaysInObserve
-    # The range keeps a restart of the operator from starting the 14 days again.
-    expr: max by (lock_namespace, lock, class, label_team) (last_over_time(fencedlock_lock_problem{problem="Observing"}[30m]))
-    for: 14d
+    # The operator counts the 14 days. The range keeps the alert firing while it restarts.
+    expr: max by (lock_namespace, lock, class, label_team) (last_over_time(fencedlock_lock_problem{problem="StaysInObserve"}[5m]))
     labels:
       severity: warning
     annotations:

@@ -213,9 +213,13 @@ impl Counts {
             *self.unreachable.entry(type_).or_default() += 1;
         }
 
-        if let Some(accepted) = &boundary.acceptance {
+        if let Some(expires) = boundary
+            .times
+            .as_ref()
+            .and_then(|times| times.acceptance_expires)
+        {
             let (expiry, _) =
-                acceptance::expiry_state_until(accepted.expires, now, acceptance::WARNING_PERIOD);
+                acceptance::expiry_state_until(expires, now, acceptance::WARNING_PERIOD);
             *self.accepted.entry((boundary.type_, expiry)).or_default() += 1;
         }
     }

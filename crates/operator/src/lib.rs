@@ -22,7 +22,6 @@ mod metrics_page;
 mod objects;
 pub mod preflight;
 mod queue;
-mod recent_refusals;
 mod reconcile;
 mod record_storage;
 mod recorder;

@@ -4,7 +4,6 @@
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Instant};
 
 use fencedlock_core::api::{LockClass, Verdict};
-use fencedlock_rules::spec::acceptance::{self, ExpiryState};
 use k8s_openapi::jiff::Timestamp;
 use prometheus_client::{
     collector::Collector,
@@ -58,7 +57,8 @@ struct Candidates {
 impl Collector for LockCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let shards = self.shards.all();
-        let Candidates { problems, locks } = self.gather(&shards);
+        let Candidates { problems, locks } = Self::gather(&shards);
+        let mut chosen = ChosenLabels::new(&self.metrics.lock_labels);
 
         let help = "1 for each problem of a FencedLock; a series without a lock counts those beyond the limit";
         let mut metric =
@@ -67,7 +67,7 @@ impl Collector for LockCollector {
         for (problem, locks) in problems {
             for (lock, count) in name_first(locks, &mut room) {
                 let mut labels = vec![("problem".to_owned(), format!("{problem:?}"))];
-                labels.extend(self.labels(&lock, &shards));
+                labels.extend(Self::labels(&lock, &shards, &mut chosen));
                 ConstGauge::new(count).encode(metric.encode_family(&labels)?)?;
             }
         }
@@ -77,7 +77,7 @@ impl Collector for LockCollector {
             encoder.encode_descriptor("lock_verdict", help, None, MetricType::Gauge)?;
         let mut room = self.metrics.max_lock_series;
         for (lock, count) in name_first(locks, &mut room) {
-            let mut labels = self.labels(&lock, &shards);
+            let mut labels = Self::labels(&lock, &shards, &mut chosen);
             if let Subject::Lock(lock) = lock {
                 let verdict = verdict_label(lock.class.is_some(), lock.verdict);
                 labels.push(("verdict".to_owned(), verdict));
@@ -89,21 +89,19 @@ impl Collector for LockCollector {
 }
 
 impl LockCollector {
-    fn gather(&self, shards: &[Arc<Shard>]) -> Candidates {
+    fn gather(shards: &[Arc<Shard>]) -> Candidates {
         let (now, instant) = (Timestamp::now(), Instant::now());
-        let refusing = self.metrics.recent_refusals.locks(instant);
         let mut found = Candidates {
             problems: ProblemLabel::ALL.map(|problem| (problem, Vec::new())),
             locks: Vec::new(),
         };
 
         for (index, shard) in shards.iter().enumerate() {
-            let expiries = expiring_acceptances(shard, now);
+            let of_boundaries = boundary_problems(shard, now);
             shard.caches.locks.for_each(|key, lock| {
                 let circumstances = Circumstances {
                     valid_until: lock.valid_until,
-                    acceptances: expiries.get(key).map_or(&[], Vec::as_slice),
-                    refuses_writes: refusing.contains(key),
+                    of_boundaries: of_boundaries.get(key).map_or(&[], Vec::as_slice),
                     now,
                     instant,
                 };
@@ -128,7 +126,11 @@ impl LockCollector {
     }
 
     /// The labels that identify a lock, and those that route its alerts.
-    fn labels(&self, subject: &Subject, shards: &[Arc<Shard>]) -> Vec<(String, String)> {
+    fn labels(
+        subject: &Subject,
+        shards: &[Arc<Shard>],
+        chosen: &mut ChosenLabels<'_>,
+    ) -> Vec<(String, String)> {
         let (lock, class) = match subject {
             Subject::Lock(lock) => (Some(lock), lock.class),
             Subject::Others(class) => (None, *class),
@@ -142,35 +144,61 @@ impl LockCollector {
             ("class".to_owned(), kind(class)),
         ];
 
-        let own = lock.map_or_default(|lock| shards[lock.shard].caches.locks.labels(&lock.key));
-        // Two chosen labels can have the same name in Prometheus, which would reject the whole scrape.
-        let chosen: BTreeMap<_, _> = self
-            .metrics
-            .lock_labels
-            .iter()
-            .filter_map(|key| Some((prometheus_name(key), own.get(key)?.clone())))
-            .collect();
-        labels.extend(chosen);
+        if let Some(Candidate { key, shard, .. }) = lock {
+            labels.extend(chosen.of(key, || shards[*shard].caches.locks.labels(key)));
+        }
         labels
     }
 }
 
-/// The states of the risk acceptances that expire soon or have expired, by lock.
-fn expiring_acceptances(shard: &Shard, now: Timestamp) -> BTreeMap<ObjectKey, Vec<ExpiryState>> {
-    let mut states = BTreeMap::<_, Vec<_>>::new();
+/// The problems that locks have because of their boundaries' times, by lock.
+fn boundary_problems(shard: &Shard, now: Timestamp) -> BTreeMap<ObjectKey, Vec<ProblemLabel>> {
+    let mut problems = BTreeMap::<_, Vec<_>>::new();
     shard.caches.boundaries.for_each(|key, boundary| {
-        let Some(accepted) = &boundary.acceptance else {
+        let Some(times) = &boundary.times else {
             return;
         };
 
-        let (state, _) =
-            acceptance::expiry_state_until(accepted.expires, now, acceptance::WARNING_PERIOD);
-        if state != ExpiryState::Lasts {
-            let lock = key.sibling(&accepted.lock);
-            states.entry(lock).or_default().push(state);
+        for problem in times.problems(now) {
+            let lock = key.sibling(&times.lock);
+            problems.entry(lock).or_default().push(problem);
         }
     });
-    states
+    problems
+}
+
+/// The chosen labels of the locks that one scrape names. Reading a lock's labels decompresses it.
+struct ChosenLabels<'a> {
+    keys: &'a [String],
+    by_lock: BTreeMap<ObjectKey, Labels>,
+}
+
+type Labels = BTreeMap<String, String>;
+
+impl<'a> ChosenLabels<'a> {
+    const fn new(keys: &'a [String]) -> Self {
+        Self {
+            keys,
+            by_lock: BTreeMap::new(),
+        }
+    }
+
+    /// A lock's chosen labels, under their names in Prometheus. Calls `read` at most once for each lock.
+    fn of(&mut self, lock: &ObjectKey, read: impl FnOnce() -> Labels) -> Labels {
+        if self.keys.is_empty() {
+            return Labels::new();
+        }
+
+        let chosen = self.by_lock.entry(lock.clone()).or_insert_with(|| {
+            let own = read();
+            // Two chosen labels can have the same name in Prometheus, which would reject the whole scrape.
+            self.keys
+                .iter()
+                .filter_map(|key| Some((prometheus_name(key), own.get(key)?.clone())))
+                .collect()
+        });
+        chosen.clone()
+    }
 }
 
 /// The name of a Kubernetes label in Prometheus, as in kube-state-metrics. The chart's alerts derive the same name.
@@ -235,6 +263,24 @@ mod tests {
         let unnamed = name_first(locks, &mut room);
         assert_eq!(unnamed.len(), 2, "the room is used up");
         assert!(unnamed.contains(&others(LockClass::CorrectnessCritical, 2)));
+    }
+
+    #[test]
+    fn a_lock_is_read_once_and_only_for_chosen_labels() {
+        let scrape = |keys: &[String]| {
+            let (mut chosen, mut reads) = (ChosenLabels::new(keys), 0);
+            let teams = ["a", "b", "a"].map(|name| {
+                let labels = chosen.of(&ObjectKey::new("n", name), || {
+                    reads += 1;
+                    [("team".to_owned(), name.to_owned())].into()
+                });
+                labels.get("label_team").cloned().unwrap_or_default()
+            });
+            (teams.concat(), reads)
+        };
+
+        assert_eq!(scrape(&["team".to_owned()]), ("aba".to_owned(), 2));
+        assert_eq!(scrape(&[]), (String::new(), 0));
     }
 
     #[test]

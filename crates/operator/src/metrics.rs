@@ -7,7 +7,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use fencedlock_core::api::{BoundaryType, ProbeResult};
@@ -17,7 +17,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::{error::Error, objects::key::ObjectKey, recent_refusals::RecentRefusals};
+use super::{error::Error, objects::key::ObjectKey};
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
@@ -69,7 +69,6 @@ pub struct Metrics {
     pub(super) max_lock_series: usize,
     /// The labels of a FencedLock that its series carry.
     pub(super) lock_labels: Arc<[String]>,
-    pub(super) recent_refusals: RecentRefusals,
     /// Reconcile counts by the lock's `namespace/name`. Opt-in, because the map grows without bound.
     per_lock: Option<Mutex<HashMap<String, u64>>>,
 }
@@ -92,7 +91,6 @@ impl Default for Metrics {
             reservations_used: Gauge::default(),
             max_lock_series: 0,
             lock_labels: Arc::default(),
-            recent_refusals: RecentRefusals::default(),
             per_lock: None,
         };
 
@@ -250,9 +248,8 @@ impl Metrics {
         self.activation_seconds.observe(duration.as_secs_f64());
     }
 
-    pub(super) fn refused(&self, lock: ObjectKey, type_: BoundaryType, writes: u64) {
+    pub(super) fn refused(&self, type_: BoundaryType, writes: u64) {
         if writes > 0 {
-            self.recent_refusals.record(lock, Instant::now());
             self.rejected_writes
                 .get_or_create(&[("type", type_.to_string())])
                 .inc_by(writes);

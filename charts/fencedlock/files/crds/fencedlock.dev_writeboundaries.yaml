@@ -1977,6 +1977,12 @@ spec:
                   Without tables, when a worker last took a key. Absent if the guard has recorded none.
                 format: date-time
                 type: string
+              lastRefusedAt:
+                description: >-
+                  When the operator last learned of a write that the guard refused, or counted in
+                  mode Observe, at any epoch.
+                format: date-time
+                type: string
               limits:
                 description: The risks that the proof cannot rule out.
                 items:
@@ -2084,6 +2090,12 @@ spec:
                 description: The generation of the spec that this status is about.
                 format: int64
                 type: integer
+              observingSince:
+                description: >-
+                  Since when the operator has recorded mode Observe without a break. An earlier
+                  version may have had it for longer.
+                format: date-time
+                type: string
               orphanedGuards:
                 description: >-
                   The first guards in the same store whose boundaries were deleted, each as

@@ -231,6 +231,14 @@ pub struct WriteBoundaryStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
     pub installed_at_floor: Option<u64>,
+    /// Since when the operator has recorded mode Observe without a break. An earlier version may have had it for longer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub observing_since: Option<Time>,
+    /// When the operator last learned of a write that the guard refused, or counted in mode Observe, at any epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub last_refused_at: Option<Time>,
 }
 
 impl WriteBoundaryStatus {

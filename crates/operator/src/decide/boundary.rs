@@ -269,6 +269,12 @@ fn next_status(
         contract: evaluation.contract,
         conditions: next_conditions(observed, &before, evaluation),
         mode: boundary.spec.guard_mode(),
+        observing_since: boundary.spec.observes().then(|| {
+            before
+                .observing_since
+                .clone()
+                .unwrap_or_else(|| time(observed.now))
+        }),
         fence,
         keys: observed.keys,
         observed: observed.would_refuse.clone(),
@@ -287,6 +293,7 @@ fn next_status(
         unclaimed_counter: refusals.unclaimed_counter,
         refused: refusals.total,
         refusals: refusals.groups,
+        last_refused_at: refusals.last_at,
 
         checked_at: observed.checked_at.map(time).or(before.checked_at),
         last_claim_at: last
@@ -619,6 +626,35 @@ mod tests {
             ..seen
         })
         .status
+    }
+
+    #[test]
+    fn a_trial_keeps_its_start_until_the_mode_changes() {
+        let start = json!({"observingSince": "1969-12-01T00:00:00Z"});
+        let before: WriteBoundaryStatus = serde_json::from_value(start).unwrap();
+
+        let continued = counted(&before, "Observe", 7, 7, None, 0);
+        assert_eq!(continued.observing_since, before.observing_since);
+
+        let enforcing = counted(&continued, "Enforce", 7, 7, None, 0);
+        assert_eq!(enforcing.observing_since, None);
+
+        let repeated = counted(&enforcing, "Observe", 7, 7, None, 0);
+        assert!(repeated.observing_since > before.observing_since);
+    }
+
+    #[test]
+    fn the_last_refusal_is_dated_in_both_modes_and_outlasts_its_epoch() {
+        let status = json!({"guardCounter": 5, "lastRefusedAt": "1969-12-01T00:00:00Z"});
+        let before: WriteBoundaryStatus = serde_json::from_value(status).unwrap();
+
+        for mode in ["Observe", "Enforce"] {
+            let quiet = counted(&before, mode, 8, 8, Some(5), 0);
+            assert_eq!(quiet.last_refused_at, before.last_refused_at, "{mode}");
+
+            let refusing = counted(&before, mode, 7, 7, Some(6), 0);
+            assert!(refusing.last_refused_at > before.last_refused_at, "{mode}");
+        }
     }
 
     #[test]

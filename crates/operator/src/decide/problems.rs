@@ -117,6 +117,8 @@ fn has_same_findings(recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus)
     let next = WriteBoundaryStatus {
         problems: recorded.problems.clone(),
         replication: recorded.replication.clone(),
+        // A status of an earlier version lacks it.
+        observing_since: recorded.observing_since.clone(),
         ..next.clone()
     };
 

@@ -32,6 +32,8 @@ pub(super) struct Refusals {
     pub(super) total: Option<RefusedWrites>,
     /// `status.refusals`: the recent writes by cause, which only SQL guards record.
     pub(super) groups: Vec<RefusalGroup>,
+    /// `status.lastRefusedAt`, which includes the writes that mode Observe counts.
+    pub(super) last_at: Option<Time>,
 }
 
 impl Refusals {
@@ -42,6 +44,7 @@ impl Refusals {
             unclaimed_counter: status.and_then(|status| status.unclaimed_counter),
             total: status.and_then(|status| status.refused.clone()),
             groups: status.map_or_default(|status| status.refusals.clone()),
+            last_at: status.and_then(|status| status.last_refused_at.clone()),
         }
     }
 
@@ -57,6 +60,10 @@ impl Refusals {
         let detail = last.map_or(&RefusalDetail::Unknown, |last| &last.refusal_detail);
         let (counts, login) =
             counts_by_cause(detail, added, self.unclaimed_counter.unwrap_or_default());
+
+        if added > 0 {
+            self.last_at = Some(Time(truncate_to_seconds(observed.now)));
+        }
 
         // Both counters in a status must be from one reading.
         self.counter = observed.counter.or(self.counter);

@@ -3,14 +3,18 @@
 use std::time::{Duration, Instant};
 
 use fencedlock_core::api::{
-    Fenced, FencedLock, GuardMode, LockClass, OwnerGrant, Problem, Reason, Verdict,
+    Fenced, FencedLock, LockClass, OwnerGrant, Problem, Reason, Verdict, WriteBoundary,
     conditions::{is_false, lock as on_lock},
 };
-use fencedlock_rules::spec::acceptance::ExpiryState;
-use k8s_openapi::jiff::Timestamp;
+use fencedlock_rules::spec::acceptance::{self, ExpiryState};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 /// How long a violation is reported after its end, so that no scrape can miss it.
 const VIOLATION_MEMORY: Duration = Duration::from_hours(1);
+/// How long a refused write is reported.
+const REFUSAL_MEMORY: SignedDuration = SignedDuration::from_mins(15);
+/// How long a boundary may be in mode Observe before that is a problem.
+const MAX_TRIAL: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 /// A value of the label `problem`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +36,8 @@ pub(crate) enum ProblemLabel {
     AcceptanceEnds,
     /// A critical lock is `Unenforced` or `Invalid`.
     Unenforced,
-    /// A critical lock has a boundary in mode Observe.
-    Observing,
+    /// A critical lock has had a boundary in mode Observe for [`MAX_TRIAL`].
+    StaysInObserve,
     /// A critical lock has no current verdict of `Enforced` or `RiskAccepted`.
     Unprotected,
 }
@@ -52,8 +56,58 @@ impl ProblemLabel {
         Self::AcceptanceEnds,
         Self::Unprotected,
         Self::Unenforced,
-        Self::Observing,
+        Self::StaysInObserve,
     ];
+}
+
+/// The stored times of a boundary at which problems of its lock begin and end. Unlike a process's memory, they outlast a
+/// restart.
+#[derive(Debug)]
+pub(crate) struct BoundaryTimes {
+    /// The name of the boundary's lock.
+    pub(crate) lock: String,
+    pub(crate) acceptance_expires: Option<Timestamp>,
+    observing_since: Option<Timestamp>,
+    last_refused_at: Option<Timestamp>,
+}
+
+impl BoundaryTimes {
+    /// `None` if the boundary has none of the times.
+    pub(crate) fn of(boundary: &WriteBoundary) -> Option<Self> {
+        let (spec, status) = (&boundary.spec, boundary.status.as_ref());
+        let acceptance_expires = spec.risk_acceptance.as_ref().map(|risk| risk.expires.0);
+        let observing_since = status.and_then(|status| Some(status.observing_since.as_ref()?.0));
+        let last_refused_at = status.and_then(|status| Some(status.last_refused_at.as_ref()?.0));
+
+        let any = acceptance_expires.or(observing_since).or(last_refused_at);
+        any.map(|_| Self {
+            lock: spec.lock_ref.name.clone(),
+            acceptance_expires,
+            observing_since,
+            last_refused_at,
+        })
+    }
+
+    /// The problems that the boundary gives a critical lock at `now`.
+    pub(crate) fn problems(&self, now: Timestamp) -> impl Iterator<Item = ProblemLabel> {
+        let refused = self
+            .last_refused_at
+            .filter(|at| now.duration_since(*at) < REFUSAL_MEMORY)
+            .map(|_| ProblemLabel::WritesRefused);
+        let observing = self
+            .observing_since
+            .filter(|since| now.duration_since(*since) >= MAX_TRIAL)
+            .map(|_| ProblemLabel::StaysInObserve);
+        let accepted = self.acceptance_expires.and_then(|expires| {
+            match acceptance::expiry_state_until(expires, now, acceptance::WARNING_PERIOD).0 {
+                ExpiryState::Lasts => None,
+                ExpiryState::EndsSoon => Some(ProblemLabel::AcceptanceEnds),
+                ExpiryState::Ended => Some(ProblemLabel::AcceptanceExpired),
+            }
+        });
+
+        [refused, accepted, observing].into_iter().flatten()
+    }
 }
 
 /// The facts about a lock that change without a new version of it.
@@ -61,9 +115,8 @@ impl ProblemLabel {
 pub(crate) struct Circumstances<'a> {
     /// The deadline of the lock's verdict.
     pub(crate) valid_until: Option<Timestamp>,
-    /// The states of its boundaries' risk acceptances.
-    pub(crate) acceptances: &'a [ExpiryState],
-    pub(crate) refuses_writes: bool,
+    /// The result of [`BoundaryTimes::problems`] for each of its boundaries.
+    pub(crate) of_boundaries: &'a [ProblemLabel],
     pub(crate) now: Timestamp,
     /// The same time on the monotonic clock.
     pub(crate) instant: Instant,
@@ -78,7 +131,6 @@ pub(crate) struct Protection {
     grant: Option<OwnerGrant>,
     is_unreachable: bool,
     is_locked_out: bool,
-    is_observing: bool,
     was_protected: bool,
     violation_ended: Option<Instant>,
 }
@@ -103,10 +155,6 @@ impl Protection {
             is_locked_out: problems
                 .iter()
                 .any(|problem| problem.reason == Reason::WritesWithoutClaim),
-            is_observing: status
-                .iter()
-                .flat_map(|status| &status.boundaries)
-                .any(|boundary| boundary.mode == Some(GuardMode::Observe)),
             // An accepted risk alone protects nothing.
             was_protected: verdict >= Some(Verdict::RiskAccepted)
                 && status.and_then(|status| status.fenced) != Some(Fenced::No),
@@ -148,13 +196,15 @@ impl Protection {
                 matches!(self.grant, Some(OwnerGrant::Blocked | OwnerGrant::Revoked))
             }
             ProblemLabel::WritesWithoutClaim => self.is_locked_out,
-            ProblemLabel::WritesRefused => facts.refuses_writes,
-            ProblemLabel::AcceptanceExpired => facts.acceptances.contains(&ExpiryState::Ended),
-            ProblemLabel::AcceptanceEnds => facts.acceptances.contains(&ExpiryState::EndsSoon),
+            ProblemLabel::WritesRefused
+            | ProblemLabel::AcceptanceExpired
+            | ProblemLabel::AcceptanceEnds => facts.of_boundaries.contains(&problem),
             ProblemLabel::Unenforced => {
                 self.is_critical && matches!(verdict, Some(Verdict::Unenforced | Verdict::Invalid))
             }
-            ProblemLabel::Observing => self.is_critical && self.is_observing,
+            ProblemLabel::StaysInObserve => {
+                self.is_critical && facts.of_boundaries.contains(&problem)
+            }
             ProblemLabel::Unprotected => is_unprotected,
         }
     }
@@ -195,8 +245,7 @@ mod tests {
     ) -> Vec<ProblemLabel> {
         let facts = Circumstances {
             valid_until,
-            acceptances: &[],
-            refuses_writes: false,
+            of_boundaries: &[],
             now: Timestamp::UNIX_EPOCH,
             instant: now,
         };
@@ -207,19 +256,62 @@ mod tests {
     #[test]
     fn only_a_critical_or_unreadable_lock_must_be_enforced() {
         let now = Instant::now();
-        let observing =
-            json!({"verdict": "Invalid", "boundaries": [{"name": "db", "mode": "Observe"}]});
-        let of = |class| problems(with_status(class, &observing), None, now);
+        let invalid = json!({"verdict": "Invalid"});
+        let of = |class| problems(with_status(class, &invalid), None, now);
 
-        assert_eq!(
-            of("CorrectnessCritical"),
-            [Unprotected, Unenforced, Observing]
-        );
+        assert_eq!(of("CorrectnessCritical"), [Unprotected, Unenforced]);
         assert_eq!(of("EfficiencyOnly"), []);
         assert_eq!(
             problems(Protection::new(None, &[]), None, now),
             [Unprotected, Unenforced]
         );
+    }
+
+    #[test]
+    fn a_boundarys_stored_times_begin_and_end_problems() {
+        let now = "2027-01-15T00:00:00Z".parse().unwrap();
+        let (critical, efficient) = ("CorrectnessCritical", "EfficiencyOnly");
+        let cases = [
+            (critical, "observingSince", "2027-01-01T00:00:01Z", None),
+            (
+                critical,
+                "observingSince",
+                "2027-01-01T00:00:00Z",
+                Some(StaysInObserve),
+            ),
+            (efficient, "observingSince", "2027-01-01T00:00:00Z", None),
+            (critical, "lastRefusedAt", "2027-01-14T23:45:00Z", None),
+            (
+                critical,
+                "lastRefusedAt",
+                "2027-01-14T23:45:01Z",
+                Some(WritesRefused),
+            ),
+            (
+                efficient,
+                "lastRefusedAt",
+                "2027-01-14T23:45:01Z",
+                Some(WritesRefused),
+            ),
+        ];
+
+        for (class, field, time, expected) in cases {
+            let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres"});
+            let boundary = json!({"metadata": {}, "spec": spec, "status": {field: time}});
+            let times = BoundaryTimes::of(&serde_json::from_value(boundary).unwrap()).unwrap();
+            let facts = Circumstances {
+                valid_until: None,
+                of_boundaries: &Vec::from_iter(times.problems(now)),
+                now,
+                instant: Instant::now(),
+            };
+
+            let lock = with_status(class, &json!({"verdict": "Enforced"}));
+            let found = ProblemLabel::ALL
+                .into_iter()
+                .find(|problem| lock.has(*problem, &facts));
+            assert_eq!(found, expected, "{class} {field} {time}");
+        }
     }
 
     #[test]

@@ -11,7 +11,10 @@ use fencedlock_core::api::{
 use fencedlock_core::epoch::Holder;
 use k8s_openapi::jiff::Timestamp;
 
-use super::{fingerprint::fingerprint, protection::Protection};
+use super::{
+    fingerprint::fingerprint,
+    protection::{BoundaryTimes, Protection},
+};
 
 /// An object that has a summary.
 pub(crate) trait Summarise: Sized {
@@ -100,15 +103,8 @@ pub(crate) struct BoundarySummary {
     pub(crate) verdict: Option<BoundaryVerdict>,
     pub(crate) is_unreachable: bool,
     pub(crate) deletion_policy: Option<DeletionPolicy>,
-    pub(crate) acceptance: Option<Box<AcceptanceSummary>>,
-}
-
-/// A boundary's risk acceptance.
-#[derive(Debug)]
-pub(crate) struct AcceptanceSummary {
-    pub(crate) expires: Timestamp,
-    /// The name of the boundary's lock.
-    pub(crate) lock: String,
+    /// `None` for a boundary that has none of these times.
+    pub(crate) times: Option<Box<BoundaryTimes>>,
 }
 
 impl Summarise for WriteBoundary {
@@ -122,12 +118,7 @@ impl Summarise for WriteBoundary {
                 .and_then(|boundary| boundary.status.as_ref())
                 .is_some_and(|status| is_false(&status.conditions, on_boundary::REACHABLE)),
             deletion_policy: boundary.and_then(|boundary| boundary.spec.deletion_policy),
-            acceptance: boundary.and_then(|boundary| {
-                Some(Box::new(AcceptanceSummary {
-                    expires: boundary.spec.risk_acceptance.as_ref()?.expires.0,
-                    lock: boundary.spec.lock_ref.name.clone(),
-                }))
-            }),
+            times: boundary.and_then(BoundaryTimes::of).map(Box::new),
         }
     }
 }

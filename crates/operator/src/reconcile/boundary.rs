@@ -171,10 +171,9 @@ async fn report(
 
     let recorded = store(shard, key, boundary, decision.status).await?;
     shard.jobs.proofs.mark_reported(key, &recorded);
-    let lock_key = key.sibling(&boundary.spec.lock_ref.name);
     shard
         .metrics
-        .refused(lock_key, boundary.spec.type_, decision.newly_refused);
+        .refused(boundary.spec.type_, decision.newly_refused);
 
     let events = [
         decision.announcements,
