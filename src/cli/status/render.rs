@@ -809,6 +809,32 @@ mod tests {
     }
 
     #[test]
+    fn the_team_is_the_value_of_the_chosen_label() {
+        let lock = json!({"metadata": {"labels": {"team": "books", "example.com/owner": "finance"}},
+            "spec": {"class": "EfficiencyOnly", "coordinator": {"lease": {"name": "a"}}}});
+        let details = LockDetails {
+            lock: serde_json::from_value(lock).unwrap(),
+            boundaries: vec![],
+            notes: vec![],
+            lease: Ok(None),
+            lease_expired: None,
+            events: vec![],
+            trials: BTreeMap::new(),
+            list_errors: vec![],
+        };
+
+        for (label, expected) in [
+            ("team", Some("Team:         books")),
+            ("example.com/owner", Some("Team:         finance")),
+            ("squad", None),
+        ] {
+            let screen = render(&details, label, None, Timestamp::UNIX_EPOCH);
+            let line = screen.lines().find(|line| line.starts_with("Team:"));
+            assert_eq!(line, expected, "{screen}");
+        }
+    }
+
+    #[test]
     fn times_and_warnings_appear_under_a_good_verdict() {
         let now: Timestamp = "2026-12-01T12:00:00Z".parse().unwrap();
         let failed = |type_: &str| {
