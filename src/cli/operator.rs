@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use fencedlock_audit::labels::DEFAULT_TEAM_LABEL;
 use fencedlock_client::{
     apiserver::{connect::Cluster, transport::Timeouts},
     lease::acquire::Timing,
@@ -55,7 +56,7 @@ pub(super) struct Args {
     )]
     max_lock_series: usize,
     /// The labels of a FencedLock that its series carry, as label_NAME
-    #[arg(long, env = "FENCEDLOCK_LOCK_LABELS", default_value = "team")]
+    #[arg(long, env = "FENCEDLOCK_LOCK_LABELS", default_value = DEFAULT_TEAM_LABEL)]
     #[arg(value_delimiter = ',', value_name = "LABEL,...")]
     lock_labels: Vec<String>,
     /// Enable leader election, with a Lease in this namespace. Without it, run only one replica

@@ -39,13 +39,98 @@ metadata: {name: reaper, namespace: shop}
 spec: {holderIdentity: a}
 "#;
 
+/// Boundaries that are invalid or of another lock, or whose lock is missing or malformed.
+const BROKEN: &str = r#"
+apiVersion: fencedlock.dev/v1alpha1
+kind: FencedLock
+metadata: {name: mail, namespace: shop}
+spec: {class: EfficiencyOnly, coordinator: {lease: {name: mail}}, writeBoundaries: [absent, nameless, stray]}
+---
+apiVersion: fencedlock.dev/v1alpha1
+kind: FencedLock
+metadata: {name: typo, namespace: shop}
+spec: {class: Critical, coordinator: {lease: {name: typo}}}
+---
+apiVersion: fencedlock.dev/v1alpha1
+kind: WriteBoundary
+metadata: {name: nameless, namespace: shop}
+spec: {type: External}
+---
+apiVersion: fencedlock.dev/v1alpha1
+kind: WriteBoundary
+metadata: {name: unlisted, namespace: shop}
+spec: {type: External}
+---
+apiVersion: fencedlock.dev/v1alpha1
+kind: WriteBoundary
+metadata: {name: stray, namespace: shop}
+spec:
+  lockRef: {name: gone}
+  type: External
+  external: {receiver: the post}
+  riskAcceptance: {covers: [CannotEnforce], acceptedBy: mailroom, reason: r, compensation: Apologise, expires: "2027-03-31T00:00:00Z"}
+---
+apiVersion: fencedlock.dev/v1alpha1
+kind: WriteBoundary
+metadata: {name: bank, namespace: shop}
+spec:
+  lockRef: {name: typo}
+  type: External
+  external: {receiver: the bank}
+  riskAcceptance: {covers: [CannotEnforce], acceptedBy: treasury, reason: r, compensation: Refund, expires: "2027-03-31T00:00:00Z"}
+"#;
+
+/// Undeclared locks whose team is on a workload, on a Lease, or on both.
+const UNDECLARED: &str = r"
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: report, namespace: shop, labels: {team: books}}
+spec:
+  concurrencyPolicy: Forbid
+  jobTemplate: {spec: {template: {spec: {containers: [{name: report, image: report}]}}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: sync, namespace: shop, labels: {team: platform, tier: gold}}
+spec:
+  template: {spec: {containers: [{name: sync, image: sync, args: [--leader-elect, --leader-election-id=leader]}]}}
+---
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata: {name: leader, namespace: shop, labels: {team: storage}}
+spec: {holderIdentity: a}
+---
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata: {name: shard, namespace: shop, ownerReferences: [{kind: Deployment, name: sync}]}
+spec: {holderIdentity: a}
+";
+
+const SOURCE: &str = "\
+def weigh(db):
+    db.execute('SELECT pg_advisory_xact_lock(1)')
+
+def stow(db):
+    db.execute('SELECT pg_advisory_lock(2)')
+";
+
 fn audit(configuration: &str, arguments: &[&str]) -> String {
+    let files = [
+        ("locks.yaml", MANIFESTS),
+        (".fencedlock.yaml", configuration),
+    ];
+    audit_files(&files, arguments)
+}
+
+fn audit_files(files: &[(&str, &str)], arguments: &[&str]) -> String {
     let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("locks.yaml"), MANIFESTS).unwrap();
-    fs::write(folder.path().join(".fencedlock.yaml"), configuration).unwrap();
+    for (name, text) in files {
+        fs::write(folder.path().join(name), text).unwrap();
+    }
 
     let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["audit", "locks.yaml", "--as-of", "2027-01-01T00:00:00Z"])
+        .args(["audit", ".", "--as-of", "2027-01-01T00:00:00Z"])
+        .args(["--fail-on", "warning"])
         .args(arguments)
         .current_dir(folder.path())
         .output()
@@ -66,10 +151,94 @@ fn csv_has_a_row_for_each_boundary_and_for_each_lock_without_one() {
             &format!(
                 r#"{lock},bank,External: the bank,RiskAccepted,,treasury,2027-03-31T00:00:00Z,"'=Refund, with a <b>letter</b>""#
             ),
-            &format!("{lock},books,,Missing or invalid,,,,"),
-            "shop,Lease shop/reaper (Lease/reaper),,,,Unclassified,,,,,,,,,",
+            &format!("{lock},books,,Missing,,,,"),
+            "shop,Lease reaper,,,,Unclassified,UnclassifiedLease,,,,,,,,",
         ]
     );
+}
+
+#[test]
+fn each_boundary_has_a_row_whatever_is_wrong_with_it_or_its_lock() {
+    let audit = |format| audit_files(&[("locks.yaml", BROKEN)], &["-o", format]);
+    let mail = "shop,mail,,EfficiencyOnly,,Invalid,BoundaryInvalid,";
+
+    assert_eq!(
+        audit("csv").lines().skip(1).collect::<Vec<_>>(),
+        [
+            &format!("{mail},absent,,Missing,,,,"),
+            &format!("{mail},nameless,,Invalid,,,,"),
+            &format!("{mail},stray,,OfAnotherLock,,,,"),
+            "shop,typo,,,,Invalid,FieldInvalid,,bank,External: the bank,RiskAccepted,,treasury,2027-03-31T00:00:00Z,Refund",
+            "shop,gone,,,,Missing,LockNotFound,,stray,External: the post,RiskAccepted,,mailroom,2027-03-31T00:00:00Z,Apologise",
+            "shop,,,,,Missing,LockNotFound,,unlisted,,Invalid,,,,",
+        ]
+    );
+
+    let report: Value = serde_json::from_str(&audit("json")).unwrap();
+    assert_eq!(
+        report["locks"][0]["writeBoundaries"],
+        json!([
+            {"name": "absent", "unevaluated": "Missing"},
+            {"name": "nameless", "unevaluated": "Invalid"},
+            {"name": "stray", "unevaluated": "OfAnotherLock"},
+        ])
+    );
+    for (pointer, expected) in [
+        (
+            "/locks/1/writeBoundaries/0/riskAcceptance/compensation",
+            "Refund",
+        ),
+        ("/boundariesWithoutLock/0/lock", "gone"),
+        (
+            "/boundariesWithoutLock/0/riskAcceptance/compensation",
+            "Apologise",
+        ),
+        ("/boundariesWithoutLock/1/unevaluated", "Invalid"),
+    ] {
+        assert_eq!(report.pointer(pointer), Some(&json!(expected)), "{pointer}");
+    }
+
+    let page = audit("html");
+    assert!(
+        page.contains("Refund") && page.contains("Apologise"),
+        "{page}"
+    );
+}
+
+#[test]
+fn an_undeclared_lock_has_a_team_and_a_reason() {
+    let files = [("apps.yaml", UNDECLARED), ("stock.py", SOURCE)];
+    let rows = |label| {
+        let register = audit_files(&files, &["-o", "csv", "--team-label", label]);
+        let rows = register.lines().skip(1);
+        Vec::from_iter(rows.map(|row| row.trim_end_matches(',').to_owned()))
+    };
+
+    assert_eq!(
+        rows("team"),
+        [
+            "shop,Lease leader (Deployment/sync),storage,,,Unclassified,UnclassifiedLease",
+            "shop,Lease shard,platform,,,Unclassified,UnclassifiedLease",
+            ",PostgreSQL advisory lock 2 (stock.py:5),,,,Unclassified,UnclassifiedWorkload",
+            "shop,CronJob report (singleton),books,,,Unclassified,UnclassifiedWorkload",
+            ",PostgreSQL advisory lock 1 (stock.py:2),,,,Unclassified,NoFenceNeeded",
+        ]
+    );
+    assert!(rows("tier")[0].contains(",gold,"), "{:?}", rows("tier"));
+
+    let report: Value = serde_json::from_str(&audit_files(&files, &["-o", "json"])).unwrap();
+    let locks = report["undeclaredLocks"].as_array().unwrap().iter();
+    assert_eq!(
+        Value::from_iter(locks.map(|lock| json!([lock["team"], lock["reason"]]))),
+        json!([
+            ["storage", "UnclassifiedLease"],
+            ["platform", "UnclassifiedLease"],
+            [null, "UnclassifiedWorkload"],
+            ["books", "UnclassifiedWorkload"],
+            [null, "NoFenceNeeded"],
+        ])
+    );
+    assert!(audit_files(&files, &["-o", "html"]).contains("books"));
 }
 
 #[test]

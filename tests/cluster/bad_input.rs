@@ -2,10 +2,10 @@
 
 use fencedlock_core::api::{FencedLock, conditions::lock as on};
 use fencedlock_lab::{Lab, condition, lease::acquired_at, plane::ControlPlane};
-use fencedlock_testkit::TIMEOUT;
+use fencedlock_testkit::{TIMEOUT, eventually};
 use kube::{
     Api, ResourceExt,
-    api::{DynamicObject, ListParams, PostParams},
+    api::{DynamicObject, ListParams, Patch, PatchParams, PostParams},
     core::ApiResource,
 };
 use serde_json::{Value, json};
@@ -108,6 +108,29 @@ fn install_loose_crd(plane: &ControlPlane, plural: &str, change: impl Fn(&mut Va
         ],
         "",
     );
+}
+
+/// The audit's table gives each of the `count` invalid locks the REASON that kubectl shows.
+fn assert_audit_has_kubectls_reasons(lab: &Lab, count: usize) {
+    let audit = lab.fencedlock(&["audit", "--cluster", "--fail-on", "never"]);
+    let cells = "jsonpath={range .items[?(@.status.verdict=='Invalid')]}{.metadata.name} \
+                 {.status.problems[0].reason}{'\\n'}{end}";
+    let reasons = lab
+        .plane
+        .kubectl(&["get", "fl", "-n", &lab.namespace, "-o", cells], "");
+    assert_eq!(reasons.lines().count(), count, "{reasons}");
+    assert!(
+        reasons.contains(" Malformed") && reasons.contains(" FieldInvalid"),
+        "{reasons}"
+    );
+
+    for (name, reason) in reasons.lines().map(|line| line.split_once(' ').unwrap()) {
+        let has = |row: &str, cell| row.split_whitespace().any(|word| word == cell);
+        assert!(
+            audit.lines().any(|row| has(row, name) && has(row, reason)),
+            "{name} {reason} is missing in\n{audit}"
+        );
+    }
 }
 
 /// Stores malformed locks beside 20 valid ones, using a CRD without validation. A missing `class`, which an
@@ -224,6 +247,7 @@ async fn malformed_locks_are_reported_and_isolated() {
         assert!(message.contains(expected), "{name}: {message}");
         assert_eq!(compliant["status"], "False", "{name}");
     }
+    assert_audit_has_kubectls_reasons(&lab, bad.len());
     for n in 0..20 {
         lab.lease(&format!("good-{n}"))
             .put(Some("i"), Some(1), acquired_at(1))
@@ -329,6 +353,19 @@ async fn malformed_locks_are_reported_and_isolated() {
     lab.lease("mended")
         .put(Some("m"), Some(0), acquired_at(0))
         .await;
-    lab.until_active("no-class", 1, "m").await;
+    let mended = lab.until_active("no-class", 1, "m").await;
+
+    // The time of its last verdict does not date the verdict `Invalid`.
+    assert!(mended.status.unwrap().verdict_since.is_some());
+    let patch = Patch::Merge(json!({"spec": {"class": 5}}));
+    raw.patch("no-class", &PatchParams::default(), &patch)
+        .await
+        .unwrap();
+    let status = async || raw.get("no-class").await.unwrap().data["status"].take();
+    eventually("the reason Malformed", async || {
+        status().await["reason"] == "Malformed"
+    })
+    .await;
+    assert_eq!(status().await.get("verdictSince"), None);
     operator.stop().await;
 }

@@ -8,7 +8,7 @@ use std::{
     process::{Child, ChildStdout, Command, Stdio},
 };
 
-use fencedlock_lab::Lab;
+use fencedlock_lab::{Lab, lease::acquired_at};
 use fencedlock_testkit::{eventually, proxy::Proxy};
 use k8s_openapi::jiff::{Timestamp, ToSpan};
 use kube::{
@@ -147,7 +147,11 @@ pub struct Session {
 
 impl Session {
     pub async fn start(kubeconfig: &Path, namespace: &str) -> Self {
-        let mut ui = Ui::start(command(kubeconfig, &["--no-browser", "-n", namespace]));
+        Self::log_in(command(kubeconfig, &["--no-browser", "-n", namespace])).await
+    }
+
+    async fn log_in(command: Command) -> Self {
+        let mut ui = Ui::start(command);
         let address = ui.address();
         let (head, _) = page(&address, "").await;
         let cookie = head
@@ -171,6 +175,48 @@ async fn until(address: &str, cookie: &str, what: &str, expected: impl Fn(&str) 
         if expected(&page) { Ok(()) } else { Err(page) }
     })
     .await;
+}
+
+#[tokio::test]
+async fn the_page_and_the_register_take_teams_from_the_chosen_label() {
+    let lab = Lab::new().await;
+    lab.declare("declared", "EfficiencyOnly").await;
+    let container = json!({"name": "sync", "image": "sync", "args": ["--leader-elect", "--leader-election-id=leader"]});
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "sync"},
+        "spec": {"selector": {"matchLabels": {"app": "sync"}},
+            "template": {"metadata": {"labels": {"app": "sync"}}, "spec": {"containers": [container]}}}});
+    let kubectl = |args: &[&str], input: &str| {
+        lab.plane
+            .kubectl(&[args, &["-n", &lab.namespace]].concat(), input)
+    };
+    kubectl(&["create", "-f", "-"], &deployment.to_string());
+    lab.lease("leader")
+        .put(Some("h"), Some(0), acquired_at(0))
+        .await;
+    kubectl(
+        &["label", "fl/declared", "team=unchosen", "owner=treasury"],
+        "",
+    );
+    kubectl(
+        &["label", "deploy/sync", "team=unchosen", "owner=mailroom"],
+        "",
+    );
+
+    let arguments = [
+        "--no-browser",
+        "-n",
+        &lab.namespace,
+        "--team-label",
+        "owner",
+    ];
+    let ui = Session::log_in(command(&auditor(&lab, false), &arguments)).await;
+    let register = lab.fencedlock(&["audit", "--cluster", "-o", "csv", "--team-label", "owner"]);
+
+    assert!(register.contains(",Lease leader,mailroom,"), "{register}");
+    for report in [ui.page().await, register] {
+        let shown = ["treasury", "mailroom", "unchosen"].map(|team| report.contains(team));
+        assert_eq!(shown, [true, true, false], "{report}");
+    }
 }
 
 mod extended {

@@ -12,6 +12,7 @@ pub mod baseline;
 mod encoding;
 pub mod init_command;
 pub mod inventory;
+pub mod labels;
 pub mod manifests;
 mod migrations;
 pub mod next_step;

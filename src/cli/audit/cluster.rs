@@ -22,9 +22,11 @@ pub(super) fn gather(
     context: Option<&String>,
     namespace: Option<&String>,
     all_namespaces: bool,
+    team_label: &str,
 ) -> Result<AuditInput, Failure> {
     runtime()?.block_on(async {
         let mut reader = connect(context, namespace, all_namespaces, None).await?;
+        team_label.clone_into(&mut reader.team_label);
         let mut items = reader.list_all(&spinner()).await?;
         let unchecked = neighbours::add_findings(reader.client(), &mut items).await;
         reader.notes.extend(unchecked);

@@ -10,6 +10,7 @@ use std::{
 use fencedlock_audit::{
     assess::{lookup::AuditOptions, project::Project},
     baseline::Baseline,
+    labels::DEFAULT_TEAM_LABEL,
     manifests::Exclude,
     next_step::path,
     report::{AuditReport, TerminalStyle},
@@ -57,8 +58,9 @@ pub(crate) struct Args {
     /// repeated
     #[arg(long, short, value_name = "FORMAT[=FILE]")]
     output: Vec<Output>,
-    /// The label of a FencedLock that names its team in reports (default: team)
+    // A default value would take precedence over the configuration.
     #[arg(long, value_name = "LABEL")]
+    #[arg(help = format!("The label that names a lock's team (default: {DEFAULT_TEAM_LABEL})"))]
     team_label: Option<String>,
     /// The lowest severity that causes exit code 1 (default: error)
     #[arg(long, value_name = "SEVERITY", overrides_with = "fail_on")]
@@ -212,6 +214,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             args.context.as_ref(),
             args.namespace.as_ref(),
             args.all_namespaces,
+            options.team_label(),
         )?;
         if args.scaffold {
             return print_scaffold(&input.scaffold(&options));
@@ -357,6 +360,7 @@ fn cluster(
     _: Option<&String>,
     _: Option<&String>,
     _: bool,
+    _: &str,
 ) -> Result<fencedlock_audit::assess::input::AuditInput, Failure> {
     Err(Failure::Other(
         "this binary can only audit manifests: build it without --no-default-features to audit a cluster"

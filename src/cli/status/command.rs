@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_audit::assess::lookup::DEFAULT_TEAM_LABEL;
+use fencedlock_audit::labels::DEFAULT_TEAM_LABEL;
 use fencedlock_core::{api::ShortDuration, util::text::printable};
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;

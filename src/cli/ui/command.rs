@@ -6,7 +6,10 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock_audit::ui::{Authenticator, ClusterCache, READ_TIMEOUT, UiServer};
+use fencedlock_audit::{
+    labels::DEFAULT_TEAM_LABEL,
+    ui::{Authenticator, ClusterCache, READ_TIMEOUT, UiServer},
+};
 use tokio::net::TcpListener;
 
 use super::browser;
@@ -24,6 +27,9 @@ pub(crate) struct Args {
     /// The namespace to show (default: the context's)
     #[arg(long, short, value_name = "NAME")]
     namespace: Option<String>,
+    /// The label that names a lock's team
+    #[arg(long, value_name = "LABEL", default_value = DEFAULT_TEAM_LABEL)]
+    team_label: String,
     /// The port to listen on at 127.0.0.1 (default: any free port)
     #[arg(
         long,
@@ -46,13 +52,14 @@ From another machine:
 
 pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let listener = bind(args.port).await?;
-    let reader = audit::connect(
+    let mut reader = audit::connect(
         args.context.as_ref(),
         args.namespace.as_ref(),
         args.all_namespaces,
         Some(READ_TIMEOUT),
     )
     .await?;
+    reader.team_label.clone_from(&args.team_label);
 
     let cache = Arc::new(ClusterCache::load(reader, &audit::spinner()).await?);
     audit::print_notes(&cache.notes())?;

@@ -10,7 +10,7 @@ use fencedlock_source::{LockSite, SourceLocks};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    details::{EvaluatedBoundary, Ownership},
+    details::{BoundaryWithoutLock, EvaluatedBoundary, Ownership},
     file_summary::{FileSummary, Unread, UnreadKind},
 };
 use crate::{
@@ -69,6 +69,8 @@ pub struct Assessment {
     pub scope: Option<String>,
     /// The declared locks.
     pub locks: Vec<EvaluatedLock>,
+    /// The boundaries that belong to none of `locks`.
+    pub without_lock: Vec<BoundaryWithoutLock>,
     /// The findings, most severe first.
     pub findings: Vec<LocatedFinding>,
     /// The detected locks that no FencedLock declares.
@@ -93,6 +95,8 @@ pub struct Assessment {
     /// The environments, and the findings that occur in each.
     pub environments: Environments,
     pub(crate) traits: WorkloadTraits,
+    /// The label that names the team of a detected lock.
+    pub(crate) team_label: String,
 }
 
 impl Assessment {

@@ -3,6 +3,7 @@
 //!
 //! Only the displayed status fields are retained, so that tens of thousands of locks fit in memory.
 
+use fencedlock_catalog::findings::object::{ObjectId, SourceLocation};
 use fencedlock_core::{
     api::{
         BoundaryType, BoundaryVerdict, Coverage, Fence, FencedLockStatus, KeyFences, OwnerStatus,
@@ -10,19 +11,23 @@ use fencedlock_core::{
     },
     epoch::Epoch,
 };
-use fencedlock_rules::verdict::lock::{BoundaryLookup, RequiredBoundary};
+use fencedlock_rules::verdict::{
+    boundary::BoundaryEvaluation,
+    lock::{BoundaryLookup, RequiredBoundary},
+};
 use k8s_openapi::jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::lookup::{DeclarationIndex, LookupKey};
+use super::lookup::{AuditOptions, DeclarationIndex, LookupKey};
 
 /// The evaluation result for one required boundary of a lock.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct EvaluatedBoundary {
     /// The boundary's name.
     pub name: Box<str>,
-    /// The result of evaluating the boundary: its type, its verdict and the verdict's reason. `None` if the
-    /// boundary is missing, belongs to another lock, or cannot be parsed.
-    pub judged: Option<(BoundaryType, BoundaryVerdict, Reason)>,
+    /// The result of evaluating the boundary: its type, its verdict and the verdict's reason.
+    pub judged: Result<(BoundaryType, BoundaryVerdict, Reason), Unevaluated>,
     /// The time of the last complete proof, even if it is no longer valid. Cluster audits only.
     pub proven_at: Option<Timestamp>,
     /// The fence and the refused writes that the operator observed. Cluster audits only.
@@ -41,10 +46,49 @@ pub struct EvaluatedBoundary {
     pub acceptance: Option<Box<RiskAcceptance>>,
 }
 
+/// Why a boundary was not evaluated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub enum Unevaluated {
+    /// No WriteBoundary has its name.
+    Missing,
+    /// Its fields are invalid.
+    Invalid,
+    /// It refers to another lock than the one that lists it.
+    OfAnotherLock,
+}
+
+/// A boundary whose lock is not among the audited objects.
+#[derive(Clone, Debug)]
+pub struct BoundaryWithoutLock {
+    /// The boundary's kind, namespace and name.
+    pub id: ObjectId,
+    /// The file and line of the declaration, or the cluster that it was read from.
+    pub place: SourceLocation,
+    /// The name of the missing lock, unless the boundary names none.
+    pub lock: Option<String>,
+    /// The result of evaluating the boundary.
+    pub boundary: EvaluatedBoundary,
+}
+
 impl EvaluatedBoundary {
+    pub(crate) const fn unevaluated(name: Box<str>, cause: Unevaluated) -> Self {
+        Self {
+            name,
+            judged: Err(cause),
+            proven_at: None,
+            seen: None,
+            coverage: None,
+            keys: None,
+            checked_at: None,
+            refusals: Vec::new(),
+            receiver: None,
+            acceptance: None,
+        }
+    }
+
     /// The boundary's type, with the description of an external receiver.
     pub(crate) fn store(&self) -> Option<String> {
-        let (type_, ..) = self.judged?;
+        let (type_, ..) = self.judged.ok()?;
         Some(match &self.receiver {
             Some(receiver) => format!("{type_}: {receiver}"),
             None => type_.to_string(),
@@ -90,51 +134,70 @@ pub(super) fn summarize_boundaries(
     is_cluster: bool,
 ) -> Vec<EvaluatedBoundary> {
     let summarize = |required: RequiredBoundary| {
-        let present = match required.found {
-            BoundaryLookup::Present(present) => Some(present),
-            _ => None,
+        let evaluation = match &required.found {
+            BoundaryLookup::Present(present) => Ok(&present.judgement),
+            BoundaryLookup::Missing | BoundaryLookup::Unreadable(_) => Err(Unevaluated::Missing),
+            BoundaryLookup::Malformed(_) => Err(Unevaluated::Invalid),
+            BoundaryLookup::OtherLock(_) => Err(Unevaluated::OfAnotherLock),
         };
         let key = (name.0.clone(), required.name.as_str().into());
-        let object = index
-            .boundaries
-            .get(&key)
-            .filter(|_| present.is_some())
-            .and_then(|declared| declared.object.as_ref());
-        let spec = object.map(|object| &object.spec);
-        let status = object
-            .filter(|_| is_cluster)
-            .and_then(|object| object.status.as_deref());
-
-        let predicted = index
-            .predicted_coverage
-            .get(&key)
-            .filter(|_| present.is_some());
-        let coverage = status.map_or(predicted, |status| status.coverage.as_ref());
-
-        EvaluatedBoundary {
-            name: required.name.into(),
-            proven_at: status.and_then(|status| Some(status.proof.as_ref()?.proven_at.0)),
-            judged: present.map(|present| {
-                (
-                    present.type_,
-                    present.judgement.verdict,
-                    present.judgement.reason,
-                )
-            }),
-            seen: status.and_then(fence_activity),
-            coverage: coverage.cloned().map(Box::new),
-            keys: status.and_then(|status| status.keys),
-            checked_at: status.and_then(|status| Some(status.checked_at.as_ref()?.0)),
-            refusals: status.map_or_default(|status| status.refusals.clone()),
-            receiver: spec.and_then(|spec| Some(spec.external.as_ref()?.receiver.as_str().into())),
-            acceptance: spec.and_then(|spec| spec.risk_acceptance.clone().map(Box::new)),
-        }
+        summarize(&key, evaluation, index, is_cluster)
     };
 
     // `collect` would reuse the much larger allocation of `required`, for each of thousands of locks.
     let mut summaries = Vec::with_capacity(required.len());
     summaries.extend(required.into_iter().map(summarize));
     summaries
+}
+
+/// Summarises a boundary whose lock is missing or malformed.
+pub(super) fn summarize_alone(
+    name: &LookupKey,
+    index: &DeclarationIndex<'_>,
+    options: &AuditOptions,
+) -> EvaluatedBoundary {
+    let evaluation = index.evaluate(name, options);
+    let evaluation = evaluation.as_ref().ok_or(Unevaluated::Invalid);
+    summarize(name, evaluation, index, options.is_cluster)
+}
+
+fn summarize(
+    key: &LookupKey,
+    evaluation: Result<&BoundaryEvaluation, Unevaluated>,
+    index: &DeclarationIndex<'_>,
+    is_cluster: bool,
+) -> EvaluatedBoundary {
+    let name = Box::from(&*key.1);
+    let object = index
+        .boundaries
+        .get(key)
+        .and_then(|declared| declared.object.as_ref());
+    let (evaluation, object) = match (evaluation, object) {
+        (Ok(evaluation), Some(object)) => (evaluation, object),
+        (Ok(_), None) => return EvaluatedBoundary::unevaluated(name, Unevaluated::Invalid),
+        (Err(cause), _) => return EvaluatedBoundary::unevaluated(name, cause),
+    };
+
+    let spec = &object.spec;
+    let status = object.status.as_deref().filter(|_| is_cluster);
+    let predicted = index.predicted_coverage.get(key);
+    let coverage = status.map_or(predicted, |status| status.coverage.as_ref());
+
+    EvaluatedBoundary {
+        name,
+        judged: Ok((spec.type_, evaluation.verdict, evaluation.reason)),
+        proven_at: status.and_then(|status| Some(status.proof.as_ref()?.proven_at.0)),
+        seen: status.and_then(fence_activity),
+        coverage: coverage.cloned().map(Box::new),
+        keys: status.and_then(|status| status.keys),
+        checked_at: status.and_then(|status| Some(status.checked_at.as_ref()?.0)),
+        refusals: status.map_or_default(|status| status.refusals.clone()),
+        receiver: spec
+            .external
+            .as_ref()
+            .map(|external| external.receiver.as_str().into()),
+        acceptance: spec.risk_acceptance.clone().map(Box::new),
+    }
 }
 
 /// The fence and refusals in a boundary's status. `None` if it has neither.

@@ -120,6 +120,7 @@ impl AuditInput {
         let mut result = Assessment {
             scope,
             findings,
+            team_label: options.team_label().to_owned(),
             is_old: notes.iter().any(|note| note.is_outage),
             unread: notes.into_iter().map(|note| note.text).collect(),
             ..Assessment::default()
@@ -130,7 +131,7 @@ impl AuditInput {
             assess_lock(name, lock, &index, options, &mut result);
         }
         for (name, boundary) in &boundaries {
-            assess_boundary(name, boundary, &index, options, &mut result.findings);
+            assess_boundary(name, boundary, &index, options, &mut result);
         }
         if options.is_cluster {
             cluster::date_findings(&mut result.findings, &boundaries);

@@ -28,7 +28,7 @@ use super::{
     read::{BoundaryObject, Declared, LockObject},
     shared_tables,
 };
-use crate::baseline::Baseline;
+use crate::{baseline::Baseline, labels::DEFAULT_TEAM_LABEL};
 
 /// Options of an audit.
 #[derive(Clone, Debug)]
@@ -43,12 +43,16 @@ pub struct AuditOptions {
     pub baseline: Option<Baseline>,
     /// Severity overrides by rule ID. `None` disables a rule.
     pub severities: BTreeMap<String, Option<Severity>>,
-    /// The label of a FencedLock that names its team. `None` selects [`DEFAULT_TEAM_LABEL`].
+    /// The label that names a lock's team. `None` selects [`DEFAULT_TEAM_LABEL`].
     pub team_label: Option<String>,
 }
 
-/// The label that names a lock's team, unless the user chooses another.
-pub const DEFAULT_TEAM_LABEL: &str = "team";
+impl AuditOptions {
+    /// The label that names a lock's team.
+    pub fn team_label(&self) -> &str {
+        self.team_label.as_deref().unwrap_or(DEFAULT_TEAM_LABEL)
+    }
+}
 
 pub(super) type LookupKey = (Arc<str>, Arc<str>);
 
@@ -169,18 +173,63 @@ impl<'a> DeclarationIndex<'a> {
             .find_map(|(_, first)| of_other_lock(first))
     }
 
+    /// The boundaries that refer to a lock, in name order.
+    pub(super) fn referring_to(&self, lock: &'a LookupKey) -> impl Iterator<Item = &'a LookupKey> {
+        let names = self.by_lock.get(&(&*lock.0, &*lock.1));
+        names.into_iter().flatten().copied()
+    }
+
+    /// Whether a lock lists this boundary in `spec.writeBoundaries`.
+    pub(super) fn is_listed(&self, (namespace, name): &LookupKey) -> bool {
+        self.locks
+            .range((namespace.clone(), "".into())..)
+            .take_while(|((other, _), _)| other == namespace)
+            .filter_map(|(_, lock)| lock.object.as_ref())
+            .flat_map(|lock| &lock.spec.write_boundaries)
+            .any(|listed| **listed == **name)
+    }
+
+    /// The declaration of the lock that a boundary refers to.
+    pub(super) fn lock_of(
+        &self,
+        boundary: &Declared<BoundaryObject>,
+    ) -> Option<&'a Declared<LockObject>> {
+        let name = boundary.lock_ref.as_deref()?;
+        let lock = self
+            .locks
+            .get(&(boundary.id.namespace.clone(), name.into()))?;
+        Some(lock)
+    }
+
+    /// Evaluates a boundary whose lock may be missing or malformed. `None` if the boundary cannot be parsed.
+    pub(super) fn evaluate(
+        &self,
+        name: &LookupKey,
+        options: &AuditOptions,
+    ) -> Option<boundary::BoundaryEvaluation> {
+        let declared = self.boundaries.get(name)?;
+        let boundary = declared.object.as_ref()?;
+        let lock = self.lock_of(declared).map(|lock| lock.object.as_ref());
+        let state = lock.map_or(LockState::NotFound, |lock| {
+            lock_facts(lock, boundary, options)
+        });
+
+        Some(evaluate_boundary(
+            boundary,
+            self.accounts.0.get(name),
+            self.target_shared_with(name, boundary).as_deref(),
+            (lock.flatten(), &state),
+            options,
+        ))
+    }
+
     /// The boundaries of a lock that can be parsed, in name order.
     fn boundaries_of(
         &self,
         lock: &'a LookupKey,
     ) -> impl Iterator<Item = (&'a str, &'a WriteBoundarySpec)> {
-        let names = self
-            .by_lock
-            .get(&(&*lock.0, &*lock.1))
-            .into_iter()
-            .flatten();
-        names
-            .filter_map(|name| Some((&*name.1, &self.boundaries.get(*name)?.object.as_ref()?.spec)))
+        self.referring_to(lock)
+            .filter_map(|name| Some((&*name.1, &self.boundaries.get(name)?.object.as_ref()?.spec)))
     }
 
     /// Returns an older lock on the same Lease, ordered by creation time and then name. Manifests have no
@@ -332,7 +381,7 @@ fn resolve_boundary(
 }
 
 /// Describes an existing lock for the evaluation of a boundary. `lock` is `None` if it cannot be parsed.
-pub(super) fn lock_facts(
+fn lock_facts(
     lock: Option<&LockObject>,
     boundary: &BoundaryObject,
     options: &AuditOptions,
@@ -352,7 +401,7 @@ fn lock_errors(lock: Option<&LockObject>, boundary: &BoundaryObject) -> Vec<Fiel
     Vec::from_iter(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec)))
 }
 
-pub(super) fn evaluate_boundary(
+fn evaluate_boundary(
     boundary: &BoundaryObject,
     account: Option<&FencedAccount>,
     target_shared: Option<&str>,

@@ -21,6 +21,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::{
     assessment::{Assessment, EvaluatedLock},
+    details::BoundaryWithoutLock,
     file_summary::FileSummary,
     input::{AuditInput, finish, locate_in_baseline},
     lookup::{AuditOptions, LookupKey},
@@ -265,7 +266,10 @@ fn evaluate_each(
     let identities = |environment| identities(environment).collect::<HashSet<_>>();
     let ids: Vec<_> = environments.iter().map(identities).collect();
 
-    let mut merged = Assessment::default();
+    let mut merged = Assessment {
+        team_label: options.team_label().to_owned(),
+        ..Assessment::default()
+    };
     let mut findings: BTreeMap<_, (LocatedFinding, Vec<Option<&str>>)> = BTreeMap::new();
     let mut context_findings = Vec::new();
     let mut context_locks = Vec::new();
@@ -299,6 +303,10 @@ fn evaluate_each(
             .partition(|lock| is_foreign.contains(&lock.id));
         context_locks.extend(foreign);
         merged.locks.extend(own);
+        let without_lock = result.without_lock.into_iter();
+        merged
+            .without_lock
+            .extend(without_lock.filter(|boundary| !is_foreign.contains(&boundary.id)));
         merged.unclassified.extend(result.unclassified);
         merged.classified += result.classified;
         merged.workloads += result.workloads;
@@ -326,6 +334,7 @@ fn evaluate_each(
     merged.locks = merge_locks(merged.locks, context_locks);
     share_coverage(&mut merged.locks, &coverages);
     merge_detected(&mut merged.unclassified);
+    merge_boundaries(&mut merged.without_lock);
 
     merged
 }
@@ -346,7 +355,7 @@ fn share_coverage(locks: &mut [EvaluatedLock], coverages: &HashMap<LookupKey, Bo
         for boundary in lock
             .boundaries
             .iter_mut()
-            .filter(|boundary| boundary.judged.is_some())
+            .filter(|boundary| boundary.judged.is_ok())
         {
             let key = (lock.id.namespace.clone(), Arc::from(&*boundary.name));
             boundary.coverage = coverages.get(&key).cloned();
@@ -354,7 +363,14 @@ fn share_coverage(locks: &mut [EvaluatedLock], coverages: &HashMap<LookupKey, Bo
     }
 }
 
-/// Lists each detected lock once, with the database that any environment names for it.
+/// Lists each declaration once, although several environments may include it.
+fn merge_boundaries(boundaries: &mut Vec<BoundaryWithoutLock>) {
+    let key = |boundary: &BoundaryWithoutLock| (boundary.id.clone(), boundary.place.clone());
+    boundaries.sort_by_cached_key(key);
+    boundaries.dedup_by_key(|boundary| key(boundary));
+}
+
+/// Lists each detected lock once, with the database and the labels that any environment names for it.
 fn merge_detected(locks: &mut Vec<DetectedLock>) {
     locks.sort_by(|a, b| (&a.place, &a.object, &a.form).cmp(&(&b.place, &b.object, &b.form)));
 
@@ -367,6 +383,7 @@ fn merge_detected(locks: &mut Vec<DetectedLock>) {
         ) == (&kept.place, &kept.object, &kept.form, &kept.suppressions);
         if is_same {
             kept.database = later.database.or(kept.database);
+            kept.labels.complete_with(&later.labels);
         }
         is_same
     });

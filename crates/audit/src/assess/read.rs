@@ -15,22 +15,26 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockSpec, FencedLockStatus, GROUP, LockClass, VERSION, WriteBoundary,
-        WriteBoundarySpec, WriteBoundaryStatus, named_lock,
+        FencedLock, FencedLockSpec, FencedLockStatus, GROUP, LockClass, Problem, VERSION, Verdict,
+        WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, named_lock,
     },
-    util::text::{is_dns_label, is_dns_subdomain, printable, shorten},
+    util::text::{is_dns_label, is_dns_subdomain, shorten},
 };
 use fencedlock_rules::{
     installation::heartbeat::status_written_at,
     spec::schema::{self, FieldError},
 };
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry, jiff::Timestamp};
+use k8s_openapi::{
+    apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, Time},
+    jiff::Timestamp,
+};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::{
     inventory,
     inventory::{Declarations, InventoryFact},
+    labels::Labels,
     rules,
 };
 
@@ -48,6 +52,18 @@ pub enum AuditItem {
 }
 
 impl AuditItem {
+    /// Frees the object's labels, except the one with this key.
+    pub fn keep_only_label(&mut self, key: &str) {
+        let labels = match self {
+            Self::Lock(lock) => Some(&mut lock.labels),
+            Self::Fact(fact) => fact.labels_mut(),
+            Self::Boundary(_) | Self::Wrong(_) => None,
+        };
+        if let Some(labels) = labels {
+            labels.keep_only(key);
+        }
+    }
+
     /// The object that findings can name, and its location.
     pub(crate) fn identity(&self) -> Option<(&ObjectId, &SourceLocation)> {
         match self {
@@ -103,33 +119,33 @@ pub struct Declared<K> {
     pub workloads: Option<String>,
     /// The labels of a FencedLock.
     pub labels: Labels,
+    /// What the operator has recorded, if there is no `object`.
+    pub invalidity: Option<Box<RecordedInvalidity>>,
     /// The creation time, for an object from a cluster.
     pub created: Option<Timestamp>,
     /// The time at which the status was last written, for an object from a cluster.
     pub status_written_at: Option<Timestamp>,
 }
 
-/// An object's labels, as lines of `KEY=VALUE`. One allocation holds them all, because there may be tens of
-/// thousands of objects.
-#[derive(Clone, Debug, Default)]
-pub struct Labels(Box<str>);
+/// The operator's verdict `Invalid`, in the status of a lock that the audit cannot evaluate.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RecordedInvalidity {
+    pub(super) reason: String,
+    pub(super) verdict_since: Option<Time>,
+    #[serde(default)]
+    pub(super) problems: Vec<Problem>,
+}
 
-impl Labels {
-    fn of(object: &Value) -> Self {
-        let labels = object["metadata"]["labels"]
-            .as_object()
-            .into_iter()
-            .flatten();
-        let lines: Vec<_> = labels
-            .filter_map(|(key, value)| Some(printable(&format!("{key}={}", text(value)?))))
-            .collect();
-        Self(lines.join("\n").into())
-    }
-
-    pub(super) fn get(&self, key: &str) -> Option<&str> {
-        self.0
-            .lines()
-            .find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
+impl RecordedInvalidity {
+    /// `None` if the status has another verdict, or is about an earlier generation.
+    fn of(object: &Value) -> Option<Self> {
+        let status = &object["status"];
+        let is_current = status["observedGeneration"] == object["metadata"]["generation"];
+        let is_invalid = Verdict::deserialize(&status["verdict"]).ok()? == Verdict::Invalid;
+        Self::deserialize(status)
+            .ok()
+            .filter(|_| is_current && is_invalid)
     }
 }
 
@@ -331,7 +347,10 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
     let lease = spec["coordinator"]["lease"]["name"].as_str();
     let created = value["metadata"]["creationTimestamp"].as_str();
     let managed = Vec::<ManagedFieldsEntry>::deserialize(&value["metadata"]["managedFields"]);
+    let object = object.and_then(Result::ok).map(O::from);
+    let invalidity = object.is_none().then(|| RecordedInvalidity::of(value));
     Declared {
+        invalidity: invalidity.flatten().map(Box::new),
         labels: if &*id.kind == "FencedLock" {
             Labels::of(value)
         } else {
@@ -339,7 +358,7 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
         },
         id,
         place: place.clone(),
-        object: object.and_then(Result::ok).map(O::from),
+        object,
         errors,
         findings,
         suppressions,

@@ -9,23 +9,17 @@ use fencedlock_core::api::{
     FencedLockStatus, LockClass, OwnerGrant, Reason, Verdict,
     conditions::{self, Truth, find},
 };
-use fencedlock_rules::{
-    findings::evidence::LockState,
-    verdict::{
-        fenced::{self, Fencing},
-        lock::OwnerUnique,
-        recorded,
-    },
+use fencedlock_rules::verdict::{
+    fenced::{self, Fencing},
+    lock::OwnerUnique,
+    recorded,
 };
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
     assessment::{Assessment, EvaluatedLock},
-    details::{Ownership, summarize_boundaries},
-    lookup::{
-        AuditOptions, DEFAULT_TEAM_LABEL, DeclarationIndex, LookupKey, evaluate_boundary,
-        first_error, lock_facts,
-    },
+    details::{BoundaryWithoutLock, Ownership, summarize_alone, summarize_boundaries},
+    lookup::{AuditOptions, DeclarationIndex, LookupKey, first_error},
     read::{BoundaryObject, Declared, LockObject},
     shared_tables::ineffective_fields,
 };
@@ -185,28 +179,40 @@ fn assess_malformed_lock(
         .chain(downgrade_finding(name, declared, index));
     record_declared_findings(&mut result.findings, declared, options.now, findings);
 
+    // Only the operator's status tells a lock that it cannot parse from one with an invalid field.
+    let recorded = declared
+        .invalidity
+        .as_deref()
+        .filter(|_| options.is_cluster);
+    let reason = recorded
+        .and_then(|recorded| Reason::named(&recorded.reason))
+        .filter(|reason| *reason == Reason::Malformed)
+        .unwrap_or(Reason::FieldInvalid);
+
     result.locks.push(EvaluatedLock {
         id: declared.id.clone(),
         place: declared.place.clone(),
         class: declared.class,
         lease: declared.lease.clone(),
-        judged: invalid_verdict(declared),
+        judged: invalid_verdict(declared, reason),
         purpose: None,
         team: team(declared, options),
-        verdict_since: None,
-        boundaries: Vec::new(),
+        verdict_since: recorded.and_then(|recorded| Some(recorded.verdict_since.as_ref()?.0)),
+        boundaries: index
+            .referring_to(name)
+            .map(|boundary| summarize_alone(boundary, index, options))
+            .collect(),
         ownership: None,
         fencing: options
             .is_cluster
-            .then(|| Fencing::no(Reason::FieldInvalid, first_error(declared))),
-        problems: Vec::new(),
-        recorded_reason: None,
+            .then(|| Fencing::no(reason, first_error(declared))),
+        problems: recorded.map_or_default(|recorded| recorded.problems.clone()),
+        recorded_reason: recorded.map(|recorded| recorded.reason.clone()),
     });
 }
 
 fn team(declared: &Declared<LockObject>, options: &AuditOptions) -> Option<Box<str>> {
-    let label = options.team_label.as_deref().unwrap_or(DEFAULT_TEAM_LABEL);
-    declared.labels.get(label).map(Box::from)
+    declared.labels.get(options.team_label()).map(Box::from)
 }
 
 /// Records the findings of a lock or boundary at its place, and applies its suppressions.
@@ -265,10 +271,11 @@ fn downgrade_finding(
 
 fn invalid_verdict(
     declared: &Declared<LockObject>,
+    reason: Reason,
 ) -> fencedlock_rules::verdict::lock::LockEvaluation {
     fencedlock_rules::verdict::lock::LockEvaluation {
         verdict: Verdict::Invalid,
-        reason: Reason::FieldInvalid,
+        reason,
         message: first_error(declared),
         compliant: Truth::False,
         summary: (0, 0),
@@ -389,41 +396,28 @@ fn compare_with_status(
     differs(message)
 }
 
+/// Adds a boundary's findings to `result`, and the boundary itself if no lock shows it.
 pub(super) fn assess_boundary(
     name: &LookupKey,
     declared: &Declared<BoundaryObject>,
     index: &DeclarationIndex<'_>,
     options: &AuditOptions,
-    findings: &mut Vec<LocatedFinding>,
+    result: &mut Assessment,
 ) {
-    let mut own_findings = declared.findings.clone();
-    if let Some(boundary) = &declared.object {
-        let lock = index
-            .locks
-            .get(&(name.0.clone(), boundary.spec.lock_ref.name.as_str().into()));
-        let side = lock.map_or(LockState::NotFound, |lock| {
-            lock_facts(lock.object.as_ref(), boundary, options)
-        });
-        let parsed_lock = lock.and_then(|lock| lock.object.as_ref());
-        if let Some(lock) = parsed_lock {
-            own_findings.extend(ineffective_fields(&lock.spec, &boundary.spec));
+    let lock = index.lock_of(declared);
+
+    let mut findings = declared.findings.clone();
+    if let Some((boundary, evaluation)) =
+        declared.object.as_ref().zip(index.evaluate(name, options))
+    {
+        if let Some(lock) = lock.and_then(|lock| lock.object.as_ref()) {
+            findings.extend(ineffective_fields(&lock.spec, &boundary.spec));
+        }
+        if let Some(account) = index.accounts.0.get(name) {
+            findings.extend(account.findings.iter().cloned());
         }
 
-        let account = index.accounts.0.get(name);
-        own_findings.extend(
-            account
-                .iter()
-                .flat_map(|account| account.findings.iter().cloned()),
-        );
-
-        let evaluation = evaluate_boundary(
-            boundary,
-            account,
-            index.target_shared_with(name, boundary).as_deref(),
-            (parsed_lock, &side),
-            options,
-        );
-        own_findings.extend(rules::boundary::check(
+        findings.extend(rules::boundary::check(
             &rules::boundary::BoundaryRuleInput {
                 spec: &boundary.spec,
                 judged: &evaluation,
@@ -433,12 +427,16 @@ pub(super) fn assess_boundary(
             },
         ));
     }
+    record_declared_findings(&mut result.findings, declared, options.now, findings);
 
-    let Declared {
-        id,
-        place,
-        suppressions,
-        ..
-    } = declared;
-    record_findings(findings, id, place, suppressions, options.now, own_findings);
+    // A boundary that names no lock belongs to each one that lists it.
+    let is_listed = || declared.lock_ref.is_none() && index.is_listed(name);
+    if lock.is_none() && !is_listed() {
+        result.without_lock.push(BoundaryWithoutLock {
+            id: declared.id.clone(),
+            place: declared.place.clone(),
+            lock: declared.lock_ref.clone(),
+            boundary: summarize_alone(name, index, options),
+        });
+    }
 }

@@ -13,7 +13,7 @@ use super::{
     config::{self, ConfigMaps},
     declarations::Declarations,
     detected_lock::{DetectedLock, LockMechanism},
-    disjoint_locks, elections,
+    disjoint_locks, elections, lease_labels,
     leases::{self, LeaseSummary},
     permissions, related,
     run_command::RunLock,
@@ -24,6 +24,7 @@ use super::{
     workers::WorkerAccounts,
     workload,
 };
+use crate::labels::Labels;
 
 /// The lock-related data of one object.
 #[derive(Clone, Debug)]
@@ -41,6 +42,15 @@ pub enum InventoryFact {
 }
 
 impl InventoryFact {
+    /// The labels of an object in which a lock can be detected.
+    pub(crate) const fn labels_mut(&mut self) -> Option<&mut Labels> {
+        match self {
+            Self::Workload(workload) => Some(&mut workload.labels),
+            Self::Lease(lease) => Some(&mut lease.labels),
+            Self::Rights(_) | Self::Binding(_) | Self::Config(_) => None,
+        }
+    }
+
     /// The object that findings can name. Roles, bindings and ConfigMaps only describe other objects.
     pub(crate) fn identity(&self) -> Option<(&ObjectId, &SourceLocation)> {
         match self {
@@ -196,6 +206,11 @@ impl Inventory {
             result.findings.push(workload.locate(finding));
         }
         drop(roles);
+        lease_labels::inherit_from_owners(&mut self.leases, &self.workloads);
+        lease_labels::share_with_elections(
+            &mut self.leases,
+            elections.iter_mut().map(|election| &mut election.lock),
+        );
         drop(self.workloads);
 
         result

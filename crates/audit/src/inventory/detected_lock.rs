@@ -11,6 +11,7 @@ use fencedlock_core::api::TokenKind;
 use fencedlock_source::GuardedDatabase;
 
 use super::singleton;
+use crate::labels::Labels;
 
 /// The mechanism of a detected lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,6 +73,8 @@ pub struct DetectedLock {
     pub database: Option<GuardedDatabase>,
     /// How often a Lease has changed its owner.
     pub transitions: Option<u64>,
+    /// The labels of its Lease and its workload. The Lease's take precedence.
+    pub labels: Labels,
 }
 
 /// A finding with its object, source location and suppressions.

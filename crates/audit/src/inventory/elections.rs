@@ -283,6 +283,7 @@ fn locate(workload: &Workload, mut form: LockMechanism) -> DetectedLock {
         may_be_off: false,
         database: workload.database,
         transitions: None,
+        labels: workload.labels.clone(),
     }
 }
 

@@ -9,6 +9,7 @@ use fencedlock_catalog::findings::{
 use serde_json::Value;
 
 use super::detected_lock::{DetectedLock, LockMechanism};
+use crate::labels::Labels;
 
 /// A Lease that an application uses as a lock.
 #[derive(Clone, Debug)]
@@ -18,6 +19,7 @@ pub struct LeaseSummary {
     pub(super) usage: LeaseUse,
     /// The owning object, if known, such as `Deployment web`.
     pub owner: Option<String>,
+    pub(super) labels: Labels,
     suppressions: Vec<Suppression>,
     /// Findings for invalid suppression annotations.
     pub(crate) suppression_errors: Vec<AuditFinding>,
@@ -33,6 +35,7 @@ pub fn lease(value: &Value, id: &ObjectId, place: &SourceLocation) -> Option<Lea
         place: place.clone(),
         usage,
         owner,
+        labels: Labels::of(value),
         suppressions,
         suppression_errors,
     })
@@ -63,6 +66,7 @@ impl LeaseSummary {
             may_be_off: false,
             database: None,
             transitions: u64::try_from(self.usage.transitions).ok(),
+            labels: self.labels,
         }
     }
 }

@@ -11,6 +11,7 @@
 //! - `relation` parses the objects that refer to a workload, and `related` evaluates workloads together.
 //! - `release` infers workloads from a Helm release.
 //! - `fencing_off` recognises the setting that makes a worker library skip its fence.
+//! - `lease_labels` gives a Lease the labels of its workload.
 //! - `timing` checks election durations.
 //! - `sharing` finds workloads that exclude each other, and `disjoint_locks` those that should but do not.
 //! - `undeclared` groups workloads and the sites in source code into locks, which `traits` helps to describe.
@@ -29,6 +30,7 @@ mod disjoint_locks;
 mod elections;
 mod entrypoint;
 mod fencing_off;
+mod lease_labels;
 pub mod leases;
 mod permissions;
 mod related;

@@ -117,6 +117,11 @@ impl<'a> UndeclaredLock<'a> {
         ))
     }
 
+    /// The value of a label of its Lease or of one of its workloads.
+    pub(crate) fn label(&self, key: &str) -> Option<&'a str> {
+        self.detected.iter().find_map(|lock| lock.labels.get(key))
+    }
+
     /// The store, the library or the singleton patterns.
     pub(crate) fn kind(&self) -> String {
         let Some(first) = self.detected.first() else {

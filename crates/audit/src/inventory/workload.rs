@@ -21,10 +21,11 @@ use super::{
     container::{ParsedContainer, PodContext, parse_container},
     database,
     detected_lock::ObjectFinding,
-    relation::{self, Labels, Relation},
+    relation::{self, Relation},
     run_command::RunLock,
     singleton::{self, Single},
 };
+use crate::labels::Labels;
 
 /// The volume claim data of an object.
 #[derive(Clone, Debug)]
@@ -52,6 +53,7 @@ pub(super) struct InferredFrom {
 pub struct Workload {
     pub(super) id: ObjectId,
     pub(super) place: SourceLocation,
+    pub(super) labels: Labels,
     /// The ServiceAccount of its pods.
     pub(super) service_account: Arc<str>,
     /// The ServiceAccount used to detect elections. `None` for Jobs, whose pods run to completion.
@@ -81,7 +83,7 @@ pub struct Workload {
     pub(super) is_stopped: bool,
     pub(super) relation: Option<Box<Relation>>,
     /// The labels of its pods, if it may run a known application.
-    pub(super) pod_labels: Labels,
+    pub(super) pod_labels: relation::Labels,
     pub(super) inferred_from: Option<Box<InferredFrom>>,
 }
 
@@ -199,6 +201,7 @@ pub(crate) fn parse(
     is_relevant.then(|| Workload {
         id: id.clone(),
         place: place.clone(),
+        labels: Labels::of(value),
         election_account: is_long_running.then(|| service_account.clone()),
         service_account,
         images: images_of(pods).collect(),

@@ -121,6 +121,7 @@ fn searchable_text(view: &LockView<'_>) -> String {
     fields
         .into_iter()
         .chain(lock.purpose.as_deref())
+        .chain(lock.team.as_deref())
         .chain(
             view.problems
                 .iter()

@@ -3,15 +3,22 @@
 use std::collections::HashMap;
 
 use fencedlock_catalog::findings::{
-    Severity,
+    Severity, catalogue as rule,
     object::{LocatedFinding, ObjectId},
 };
 use fencedlock_core::util::text::age;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
-use super::html::{isolated, text};
-use crate::{inventory::is_undeclared, next_step};
+use super::{
+    boundaries,
+    html::{isolated, text},
+};
+use crate::{
+    assess::{assessment::Assessment, details::EvaluatedBoundary},
+    inventory::is_undeclared,
+    next_step,
+};
 
 /// Occurrence counts by rule, object and subject. They give each finding an element ID that is stable when
 /// unrelated findings change.
@@ -27,17 +34,52 @@ pub(super) fn copyable_command(command: &str) -> Markup {
     }
 }
 
-/// Renders the age of the check behind a finding, if there is one.
-fn check_age(located: &LocatedFinding, now: Timestamp) -> Markup {
-    html! {
-        @if let Some(at) = located.finding.checked_at {
-            p { small { "Checked " (age(at, now)) " ago" } }
+/// What the register says about the objects that appear only in findings.
+pub(super) struct Subjects<'a> {
+    teams: HashMap<&'a ObjectId, &'a str>,
+    boundaries: HashMap<&'a ObjectId, &'a EvaluatedBoundary>,
+}
+
+impl<'a> Subjects<'a> {
+    pub(super) fn of(assessment: &'a Assessment) -> Self {
+        let teams = assessment
+            .unclassified
+            .iter()
+            .filter_map(|lock| Some((&lock.object, lock.labels.get(&assessment.team_label)?)));
+        let boundaries = assessment
+            .without_lock
+            .iter()
+            .map(|without| (&without.id, &without.boundary));
+
+        Self {
+            teams: teams.collect(),
+            boundaries: boundaries.collect(),
+        }
+    }
+
+    /// Renders the age of the check behind a finding, or the acceptance of a boundary without a lock.
+    fn details(&self, located: &LocatedFinding, now: Timestamp) -> Markup {
+        let boundary = self
+            .boundaries
+            .get(&located.object)
+            .filter(|_| *located.finding.rule == rule::BOUNDARY_WITHOUT_LOCK);
+
+        html! {
+            @if let Some(at) = located.finding.checked_at {
+                p { small { "Checked " (age(at, now)) " ago" } }
+            }
+            @if let Some(boundary) = boundary { (boundaries::acceptance(boundary, now)) }
         }
     }
 }
 
 /// Renders the findings by category, up to `limit` of each. The error list is expanded.
-pub(crate) fn render(findings: &[&LocatedFinding], limit: usize, now: Timestamp) -> Markup {
+pub(super) fn render(
+    findings: &[&LocatedFinding],
+    subjects: &Subjects<'_>,
+    limit: usize,
+    now: Timestamp,
+) -> Markup {
     let (undeclared, declared): (Vec<&LocatedFinding>, Vec<_>) = findings
         .iter()
         .copied()
@@ -59,7 +101,7 @@ pub(crate) fn render(findings: &[&LocatedFinding], limit: usize, now: Timestamp)
                 details.list id=(id) open[id == "errors"] {
                     summary { h2 { (title) " " span.count { (findings.len()) } } }
                     @for located in findings.iter().take(limit) {
-                        (list_item(located, &check_age(located, now), &mut occurrences))
+                        (list_item(located, subjects, now, &mut occurrences))
                     }
                     @if findings.len() > limit {
                         p { (findings.len() - limit) " more: narrow the filter, or run fencedlock audit." }
@@ -72,7 +114,8 @@ pub(crate) fn render(findings: &[&LocatedFinding], limit: usize, now: Timestamp)
 
 fn list_item<'a>(
     located: &'a LocatedFinding,
-    checked: &Markup,
+    subjects: &Subjects<'_>,
+    now: Timestamp,
     occurrences: &mut Occurrences<'a>,
 ) -> Markup {
     let LocatedFinding {
@@ -100,8 +143,9 @@ fn list_item<'a>(
         div.found id=(text(id)) data-n=(text(namespace)) {
             b class=(finding.severity) { (finding.severity) } " " (isolated(object))
             @if !source.file.is_empty() { " " small { (isolated(&source.file)) ":" (source.line) } }
+            @if let Some(team) = subjects.teams.get(object) { " " small { "· Team " (isolated(team)) } }
             p dir="auto" { (text(&finding.message)) }
-            (checked)
+            (subjects.details(located, now))
             (copyable_command(&next_step::command(located, None)))
         }
     }

@@ -32,7 +32,7 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     html! {
         form id="filter" role="search" aria-label="Filter" {
             label.search {
-                "Search " input type="search" name="q" placeholder="Lock, owner or problem" value=(text(&filter.text));
+                "Search " input type="search" name="q" placeholder="Lock, team, owner or problem" value=(text(&filter.text));
             }
             " "
             (select("Namespace", "namespace", namespaces))

@@ -1,7 +1,7 @@
 //! Renders one lock: a summary line, its problems, and expandable details of its owners and boundaries.
 
 use fencedlock_core::{
-    api::{Fenced, LockClass, OwnerGrant, Verdict},
+    api::{BoundaryVerdict, Fenced, LockClass, OwnerGrant, Verdict},
     util::text::age,
 };
 use k8s_openapi::jiff::Timestamp;
@@ -16,7 +16,7 @@ use super::{
     timeline::Timeline,
     view::LockView,
 };
-use crate::assess::assessment::EvaluatedLock;
+use crate::assess::{assessment::EvaluatedLock, details::EvaluatedBoundary};
 
 /// Returns the display label of a lock class.
 pub(super) const fn class_label(class: Option<LockClass>) -> &'static str {
@@ -129,7 +129,7 @@ fn summary(view: &LockView<'_>, history: &History<'_>, context: &PageContext) ->
         span.name {
             (isolated(&lock.id.namespace)) "/" b { (isolated(&lock.id.name)) } " "
             small {
-                @if let Some(team) = &lock.team { (isolated(team)) " · " }
+                @if let Some(team) = &lock.team { "Team " (isolated(team)) " · " }
                 (class_label(lock.class)) " · " (format!("{:?}", lock.judged.verdict))
                 @if let Some(since) = lock.verdict_since { " for " (age(since, context.now)) }
             }
@@ -191,17 +191,28 @@ fn description(view: &LockView<'_>, context: &PageContext) -> Markup {
 
     html! {
         @if !purpose.is_empty() { p.why dir="auto" { (text(purpose.join(" "))) } }
-        @if lock.judged.verdict == Verdict::RiskAccepted {
+        @if has_accepted_limit(lock) {
             p.said dir="auto" { "Accepted risk: " (text(&lock.judged.message)) }
         }
         @if let Some(gap) = unstated_gap(lock) {
             p.said dir="auto" { "Partly fenced: " (text(gap)) }
         }
         (problems::render(view, context.now))
+        @for boundary in &lock.boundaries { (boundaries::acceptance(boundary, context.now)) }
         @if !lock.place.file.is_empty() {
             p { small { "Declared in " (isolated(&lock.place.file)) ", line " (lock.place.line) } }
         }
     }
+}
+
+/// Whether the verdict's message says more than the acceptances do. It names the accepted limits of a guard.
+fn has_accepted_limit(lock: &EvaluatedLock) -> bool {
+    let is_accepted_guard = |boundary: &EvaluatedBoundary| {
+        boundary.judged.is_ok_and(|(type_, verdict, _)| {
+            verdict == BoundaryVerdict::RiskAccepted && type_.kind().can_refuse
+        })
+    };
+    lock.judged.verdict == Verdict::RiskAccepted && lock.boundaries.iter().any(is_accepted_guard)
 }
 
 /// The stale writes that pass a partly fenced lock. A problem, or the acceptance of a receiver that cannot
@@ -210,7 +221,7 @@ fn unstated_gap(lock: &EvaluatedLock) -> Option<&str> {
     let mut types = lock
         .boundaries
         .iter()
-        .filter_map(|boundary| Some(boundary.judged?.0));
+        .filter_map(|boundary| Some(boundary.judged.ok()?.0));
     let is_unstated =
         lock.judged.verdict >= Verdict::RiskAccepted && types.all(|type_| type_.kind().can_refuse);
     let fencing = lock.fencing.as_ref()?;

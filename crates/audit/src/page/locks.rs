@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use fencedlock_catalog::findings::object::LocatedFinding;
 use fencedlock_core::{api::Verdict, util::text::plural};
-use fencedlock_source::PossibleLock;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -12,7 +11,8 @@ use super::{
     counts,
     document::{self, PageMode},
     filter::Filter,
-    findings, form,
+    findings::{self, Subjects},
+    form,
     html::{isolated, text, utc},
     lock::{self, PageContext},
     overview::{PageSection, Tone, headline},
@@ -74,13 +74,7 @@ pub fn render(assessment: &Assessment, now: Timestamp, filter: &Filter, mode: Pa
         mode,
         is_short: locks.len() <= SHORT_PAGE,
     };
-    let body = content(
-        &locks,
-        &other_findings,
-        &assessment.source.possible,
-        filter,
-        &context,
-    );
+    let body = content(&locks, &other_findings, assessment, filter, &context);
     document::render(&title, mode, &header, &body).into_string()
 }
 
@@ -108,7 +102,7 @@ fn namespaces(assessment: &Assessment) -> BTreeSet<&str> {
 fn content(
     locks: &[LockView<'_>],
     other_findings: &[&LocatedFinding],
-    possible: &[PossibleLock],
+    assessment: &Assessment,
     filter: &Filter,
     context: &PageContext,
 ) -> Markup {
@@ -120,7 +114,7 @@ fn content(
     html! {
         @for section in PageSection::ALL {
             @if section == PageSection::Other && offset == 0 {
-                (findings::render(other_findings, limit, context.now))
+                (findings::render(other_findings, &Subjects::of(assessment), limit, context.now))
             }
             @let in_section = |view: &&LockView<'_>| PageSection::for_lock(view) == section;
             @let count = locks.iter().filter(in_section).count();
@@ -137,7 +131,7 @@ fn content(
                 }
             }
         }
-        (super::possible::render(possible))
+        (super::possible::render(&assessment.source.possible))
         @if locks.is_empty() && filter.is_set() { p { "No lock matches this filter." } }
         @if locks.len() > limit { (pagination(filter, locks.len(), offset)) }
     }

@@ -90,7 +90,7 @@ pub(super) fn is_expected(reason: Reason) -> bool {
 /// A verdict names only its first cause, so a trial at one boundary must not hide a fault at another.
 fn is_on_trial(lock: &EvaluatedLock) -> bool {
     let has_no_fault = |boundary: &EvaluatedBoundary| {
-        boundary.judged.is_some_and(|(_, verdict, reason)| {
+        boundary.judged.is_ok_and(|(_, verdict, reason)| {
             matches!(
                 verdict,
                 BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted

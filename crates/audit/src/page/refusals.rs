@@ -60,7 +60,7 @@ pub(super) fn recorded(lock: &EvaluatedLock) -> Vec<Entry<'_>> {
     for boundary in lock
         .boundaries
         .iter()
-        .filter(|boundary| boundary.judged.is_some())
+        .filter(|boundary| boundary.judged.is_ok())
     {
         let (name, refused) = (&*boundary.name, total(boundary));
         let groups = boundary.refusals.as_slice();

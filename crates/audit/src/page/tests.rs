@@ -535,6 +535,32 @@ fn page_with_problems(problems: &serde_json::Value) -> String {
     page
 }
 
+#[test]
+fn an_acceptance_is_shown_once_and_its_team_is_searched() {
+    let page = |expires, filter| {
+        let mut charges = lock("a", "CorrectnessCritical", "p", &["bank"], &Value::Null);
+        charges["metadata"]["labels"] = json!({"team": "payments"});
+        let bank = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": "bank"},
+            "spec": {"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "r"},
+                "riskAcceptance": {"covers": ["CannotEnforce"], "acceptedBy": "treasury", "reason": "no token",
+                    "compensation": "Refund\nby hand\n", "expires": expires}}});
+        page(&assess(&[charges, bank], false), filter, PageMode::Served)
+    };
+
+    let lasting = page("2030-01-01T00:00:00Z", "q=payments");
+    for fact in [
+        "Team <bdi>payments",
+        "treasury",
+        "<dt>Expires</dt><dd>2030-01-01 00:00:00 UTC",
+        "<bdi>Refund by hand</bdi>",
+    ] {
+        assert_eq!(lasting.matches(fact).count(), 1, "{fact} in {lasting}");
+    }
+
+    assert!(page("2020-01-01T00:00:00Z", "").contains(">Expired<"));
+    assert!(!page("2030-01-01T00:00:00Z", "q=books").contains("treasury"));
+}
+
 /// Renders objects as a cluster audit does.
 fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
     let items = objects

@@ -184,7 +184,7 @@ fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<Reaso
         .boundaries
         .iter()
         .find(|boundary| *boundary.name == *finding.about)?;
-    boundary.judged.map(|(_, _, reason)| reason)
+    boundary.judged.ok().map(|(_, _, reason)| reason)
 }
 
 /// Whether the operator recorded a problem that says the same as a finding.

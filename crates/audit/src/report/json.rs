@@ -20,15 +20,18 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{counts::FindingCounts, undeclared};
+use super::{
+    counts::FindingCounts,
+    undeclared::{self, Listed},
+};
 use crate::{
     assess::{
         assessment::{Assessment, EvaluatedLock},
-        details::EvaluatedBoundary,
+        details::{BoundaryWithoutLock, EvaluatedBoundary, Unevaluated},
         file_summary::{ReadCounts, Unread, UnreadKind},
         lookup::AuditOptions,
     },
-    inventory::{DetectedLock, LockMechanism, UndeclaredLock, is_release},
+    inventory::{DetectedLock, LockMechanism, is_release},
 };
 
 /// The version of the report format.
@@ -47,6 +50,9 @@ pub(crate) struct JsonReport<'a> {
     summary: Summary,
     /// The declared locks.
     locks: Vec<Lock<'a>>,
+    /// The write boundaries whose lock is not among `locks`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    boundaries_without_lock: Vec<WithoutLock<'a>>,
     /// All findings, most severe first, including suppressed and baseline findings.
     findings: Vec<JsonFinding<'a>>,
     /// Detected locks that no FencedLock declares.
@@ -79,6 +85,11 @@ struct Undeclared<'a> {
     name: Option<String>,
     /// The store, the library or the singleton pattern.
     r#type: String,
+    /// The value of the label that `--team-label` names, on its Lease or else on its workload.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    team: Option<&'a str>,
+    /// `UnclassifiedLease`, `UnclassifiedWorkload`, or `NoFenceNeeded` for a lock that ends with its transaction.
+    reason: &'static str,
     risk: Risk,
     /// The explanation of the risk.
     why: &'static str,
@@ -270,7 +281,7 @@ struct Lock<'a> {
     at: Option<At<'a>>,
 }
 
-/// A write boundary of a lock. A missing or unreadable one has only a name.
+/// A write boundary of a lock. One that was not evaluated has only a name and the cause.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Boundary<'a> {
@@ -280,12 +291,29 @@ struct Boundary<'a> {
     store: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<BoundaryVerdict>,
+    /// Why it has no verdict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unevaluated: Option<Unevaluated>,
     /// The time of the last complete proof, even if it is no longer valid.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<TimeSchema>")]
     proven_at: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     risk_acceptance: Option<&'a RiskAcceptance>,
+}
+
+/// A write boundary whose lock is missing.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct WithoutLock<'a> {
+    namespace: &'a str,
+    /// The name of the missing lock; absent if the boundary names none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lock: Option<&'a str>,
+    #[serde(flatten)]
+    boundary: Boundary<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    at: Option<At<'a>>,
 }
 
 /// Counts of the boundaries that determine a lock's verdict.
@@ -395,6 +423,7 @@ pub(crate) fn render(result: &Assessment, options: &AuditOptions) -> serde_json:
             off: result.off,
         },
         locks: result.locks.iter().map(lock).collect(),
+        boundaries_without_lock: result.without_lock.iter().map(without_lock).collect(),
         findings: result
             .findings
             .iter()
@@ -402,9 +431,9 @@ pub(crate) fn render(result: &Assessment, options: &AuditOptions) -> serde_json:
             .collect(),
         unclassified: result.unclassified.iter().map(unclassified).collect(),
         source_locks: result.source.sites.iter().map(source_lock).collect(),
-        undeclared_locks: UndeclaredLock::all(&result.unclassified, &result.source.sites)
+        undeclared_locks: undeclared::all(result)
             .iter()
-            .map(undeclared_lock)
+            .map(|listed| undeclared_lock(listed, &result.team_label))
             .collect(),
         possible_locks: result
             .source
@@ -492,9 +521,19 @@ fn boundary(boundary: &EvaluatedBoundary) -> Boundary<'_> {
     Boundary {
         name: &boundary.name,
         store: boundary.store(),
-        verdict: boundary.judged.map(|(_, verdict, _)| verdict),
+        verdict: boundary.judged.ok().map(|(_, verdict, _)| verdict),
+        unevaluated: boundary.judged.err(),
         proven_at: boundary.proven_at.map(Time),
         risk_acceptance: boundary.acceptance.as_deref(),
+    }
+}
+
+fn without_lock(without: &BoundaryWithoutLock) -> WithoutLock<'_> {
+    WithoutLock {
+        namespace: &without.id.namespace,
+        lock: without.lock.as_deref(),
+        boundary: boundary(&without.boundary),
+        at: location(&without.place),
     }
 }
 
@@ -575,7 +614,8 @@ fn unclassified(found: &DetectedLock) -> Unclassified<'_> {
     }
 }
 
-fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>) -> Undeclared<'a> {
+fn undeclared_lock<'a>(listed: &Listed<'a>, team_label: &str) -> Undeclared<'a> {
+    let lock = &listed.lock;
     let mut objects: Vec<_> = lock.detected.iter().map(|found| &found.object).collect();
     objects.dedup();
 
@@ -583,6 +623,8 @@ fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>) -> Undeclared<'a> {
         id: lock.sites.first().map(|site| site.id.as_str()),
         name: lock.name(),
         r#type: lock.kind(),
+        team: lock.label(team_label),
+        reason: listed.reason(),
         risk: lock.risk(),
         why: undeclared::describe(lock.risk()).1,
         expiry_seconds: lock.expiry().map(|expiry| expiry.as_secs_f64()),

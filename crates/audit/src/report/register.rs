@@ -2,17 +2,23 @@
 
 use std::io::{self, Write};
 
-use fencedlock_core::util::text::{printable, truncate_to_seconds};
+use fencedlock_core::{
+    api::Reason,
+    util::text::{printable, truncate_to_seconds},
+};
 use k8s_openapi::jiff::Timestamp;
 
-use super::columns::with_others;
+use super::{
+    columns::with_others,
+    undeclared::{self, Listed},
+};
 use crate::{
     assess::{
         assessment::{Assessment, EvaluatedLock},
-        details::EvaluatedBoundary,
+        details::{BoundaryWithoutLock, EvaluatedBoundary},
         file_summary::Unread,
     },
-    inventory::UndeclaredLock,
+    inventory::{DetectedLock, LockMechanism, UndeclaredLock},
 };
 
 const HEADINGS: [&str; 15] = [
@@ -68,14 +74,15 @@ pub(super) fn write_csv(out: &mut impl Write, result: &Assessment) -> io::Result
     out.write_all(writer.get_ref())
 }
 
-/// The declared locks, the undeclared ones and the unread input, with each cell on one line and escaped.
+/// The declared locks, the boundaries without one, the undeclared locks and the unread input, with each cell on one line and escaped.
 fn rows(result: &Assessment, escape: fn(&str) -> String) -> impl Iterator<Item = Row> {
     let declared = result.locks.iter().flat_map(declared_rows);
-    let undeclared = UndeclaredLock::all(&result.unclassified, &result.source.sites)
+    let undeclared = undeclared::all(result)
         .into_iter()
-        .map(|lock| undeclared_row(&lock));
+        .map(|listed| undeclared_row(&listed, &result.team_label));
 
     declared
+        .chain(result.without_lock.iter().map(missing_lock_row))
         .chain(undeclared)
         .chain(unread_rows(result))
         .map(move |mut row| {
@@ -105,16 +112,24 @@ fn declared_rows(lock: &EvaluatedLock) -> Vec<Row> {
         .collect()
 }
 
+fn missing_lock_row(without: &BoundaryWithoutLock) -> Row {
+    let (namespace, name) = (&*without.id.namespace, cell(without.lock.as_ref()));
+    let reason = Reason::LockNotFound.as_str();
+    let lock = [namespace, &name, "", "", "", "Missing", reason, ""].map(str::to_owned);
+    [lock.to_vec(), boundary_cells(&without.boundary)].concat()
+}
+
 fn boundary_cells(boundary: &EvaluatedBoundary) -> Row {
-    let verdict = boundary
-        .judged
-        .map(|(_, verdict, _)| format!("{verdict:?}"));
+    let verdict = match boundary.judged {
+        Ok((_, verdict, _)) => format!("{verdict:?}"),
+        Err(cause) => format!("{cause:?}"),
+    };
     let acceptance = boundary.acceptance.as_deref();
 
     vec![
         boundary.name.to_string(),
         cell(boundary.store()),
-        verdict.unwrap_or_else(|| "Missing or invalid".to_owned()),
+        verdict,
         cell(boundary.proven_at),
         cell(acceptance.map(|risk| &risk.accepted_by)),
         cell(acceptance.map(|risk| risk.expires.0)),
@@ -122,29 +137,44 @@ fn boundary_cells(boundary: &EvaluatedBoundary) -> Row {
     ]
 }
 
-/// A lock that no FencedLock declares. Its place tells apart locks with the same name or without one.
-fn undeclared_row(lock: &UndeclaredLock<'_>) -> Row {
-    let object = lock.detected.first().map(|found| &found.object);
-    let place = object.map_or_else(
-        || {
-            cell(
-                lock.sites
-                    .first()
-                    .map(|site| format!("{}:{}", site.place.file, site.place.line)),
-            )
-        },
-        |object| format!("{}/{}", object.kind, object.name),
-    );
-    let name = lock
-        .name()
-        .map_or_else(|| lock.kind(), |name| format!("{} {name}", lock.kind()));
+/// A lock that no FencedLock declares.
+fn undeclared_row(listed: &Listed<'_>, team_label: &str) -> Row {
+    let lock = &listed.lock;
+    let namespace = lock.detected.first().map(|found| &*found.object.namespace);
 
     let mut row = vec![
-        cell(object.map(|object| &object.namespace)),
-        format!("{name} ({place})"),
+        cell(namespace),
+        undeclared_name(lock),
+        cell(lock.label(team_label)),
     ];
-    row.extend(["", "", "", "Unclassified"].map(str::to_owned));
+    row.extend(["", "", "Unclassified", listed.reason()].map(str::to_owned));
     row
+}
+
+/// The lock's type and name. Its workload or its call tells apart locks with the same name or without one.
+fn undeclared_name(lock: &UndeclaredLock<'_>) -> String {
+    let (kind, name) = (lock.kind(), lock.name());
+    let title =
+        |name: Option<&str>| name.map_or_else(|| kind.clone(), |name| format!("{kind} {name}"));
+
+    let Some(DetectedLock { object, form, .. }) = lock.detected.first() else {
+        let call = lock
+            .places()
+            .next()
+            .map(|at| format!("{}:{}", at.file, at.line));
+        return format!("{} ({})", title(name.as_deref()), cell(call));
+    };
+
+    // The row has a cell for the object's namespace.
+    let own_namespace = format!("{}/", object.namespace);
+    let name = name
+        .as_deref()
+        .map(|name| name.strip_prefix(&own_namespace).unwrap_or(name));
+    match form {
+        LockMechanism::Lease { .. } => title(name),
+        LockMechanism::Single(_) => format!("{} {} (singleton)", object.kind, object.name),
+        _ => format!("{} ({}/{})", title(name), object.kind, object.name),
+    }
 }
 
 /// One row for each kind of input that was not read, because it may have further locks.

@@ -39,8 +39,31 @@ pub(super) struct Listed<'a> {
     pub(super) is_harmless: bool,
 }
 
+const UNCLASSIFIED_LEASE: &str = "UnclassifiedLease";
+const UNCLASSIFIED_WORKLOAD: &str = "UnclassifiedWorkload";
+/// No FencedLock has this reason, because only source code shows such a lock.
+const NO_FENCE_NEEDED: &str = "NoFenceNeeded";
+
+impl Listed<'_> {
+    /// The reason in the register.
+    pub(super) fn reason(&self) -> &'static str {
+        match self.lock.store() {
+            _ if self.is_harmless => NO_FENCE_NEEDED,
+            Some("Lease") => UNCLASSIFIED_LEASE,
+            _ => UNCLASSIFIED_WORKLOAD,
+        }
+    }
+}
+
 /// The undeclared locks in their order, with the suppressed ones and those in the baseline last.
-pub(super) fn list<'a>(result: &'a Assessment) -> Vec<Listed<'a>> {
+pub(super) fn list(result: &Assessment) -> Vec<Listed<'_>> {
+    let mut locks = all(result);
+    locks.sort_by_key(|listed| listed.excuse.is_some());
+    locks
+}
+
+/// The undeclared locks in their order.
+pub(super) fn all<'a>(result: &'a Assessment) -> Vec<Listed<'a>> {
     let mut excuses: HashMap<_, Option<&str>> = HashMap::new();
     for found in result
         .findings
@@ -89,12 +112,10 @@ pub(super) fn list<'a>(result: &'a Assessment) -> Vec<Listed<'a>> {
         }
     };
 
-    let mut locks: Vec<_> = UndeclaredLock::all(&result.unclassified, &result.source.sites)
+    UndeclaredLock::all(&result.unclassified, &result.source.sites)
         .into_iter()
         .map(listed)
-        .collect();
-    locks.sort_by_key(|listed| listed.excuse.is_some());
-    locks
+        .collect()
 }
 
 /// The word for a risk in the table, and its explanation.

@@ -36,6 +36,7 @@ use super::{
 use crate::{
     assess::{read, read::AuditItem},
     inventory::{Declarations, InventoryFact},
+    labels::DEFAULT_TEAM_LABEL,
 };
 
 /// The page size of list requests.
@@ -54,6 +55,8 @@ pub struct ClusterReader {
     /// The declarations of the FencedLocks read so far.
     declared: Declarations,
     existing: Existing,
+    /// The label that names a lock's team. The objects keep no other, because there may be tens of thousands.
+    pub team_label: String,
     /// Notes on kinds that were skipped without failing the audit.
     pub notes: Vec<String>,
 }
@@ -84,6 +87,7 @@ impl ClusterReader {
             namespace,
             declared: Declarations::default(),
             existing: Existing::default(),
+            team_label: DEFAULT_TEAM_LABEL.to_owned(),
             notes: Vec::new(),
         }
     }
@@ -92,6 +96,7 @@ impl ClusterReader {
     pub(crate) fn fresh(&self) -> Self {
         Self {
             place: self.place.clone(),
+            team_label: self.team_label.clone(),
             ..Self::new(self.client.clone(), self.namespace.clone())
         }
     }
@@ -290,7 +295,10 @@ impl ClusterReader {
         let fields = object.as_object_mut()?;
         fields.insert("apiVersion".into(), K::api_version(&()).into());
         fields.insert("kind".into(), K::kind(&()).into());
-        read::extract(&object, &self.place, &"".into())
+
+        let mut item = read::extract(&object, &self.place, &"".into())?;
+        item.keep_only_label(&self.team_label);
+        Some(item)
     }
 
     /// Fails if the namespace does not exist, because auditing it would report no findings.
@@ -353,4 +361,35 @@ impl ClusterReader {
 /// Whether the audit requires kind `K`: FencedLock, WriteBoundary or Lease.
 fn is_required<K: Resource<DynamicType = ()>>() -> bool {
     K::group(&()) == fencedlock_core::api::GROUP || K::group(&()) == Lease::group(&())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_object_keeps_only_the_label_of_its_team() {
+        let unused = tower::service_fn(async |_| {
+            http::Response::builder().body(kube::client::Body::empty())
+        });
+        let mut reader = ClusterReader::new(Client::new(unused, "default"), None);
+        reader.team_label = "owner".into();
+        let object = json!({"metadata": {"name": "a", "labels": {"owner": "books", "team": "unchosen"}},
+            "spec": {"template": {"spec": {"containers": [{"name": "a"}]}}}});
+
+        let reader = reader.fresh();
+        for item in [
+            reader.extract::<FencedLock>(object.clone()),
+            reader.extract::<Lease>(object.clone()),
+            reader.extract::<Deployment>(object),
+        ] {
+            let kept = format!("{item:?}");
+            assert!(
+                kept.contains("books") && !kept.contains("unchosen"),
+                "{kept}"
+            );
+        }
+    }
 }

@@ -215,7 +215,7 @@ impl ClusterCache {
             is_cluster: true,
             baseline: None,
             severities: BTreeMap::new(),
-            team_label: None,
+            team_label: Some(self.reader.team_label.clone()),
         };
 
         let mut assessment = input.evaluate(&options);

@@ -1,7 +1,10 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{assess::details::FenceActivity, page::refusals};
+use crate::{
+    assess::details::{FenceActivity, Unevaluated},
+    page::refusals,
+};
 
 fn at(time: &str) -> Timestamp {
     format!("2026-12-{time}Z").parse().unwrap()
@@ -22,9 +25,8 @@ fn boundary(fence: &Value, refused: &Value) -> EvaluatedBoundary {
         refused: serde_json::from_value(refused.clone()).unwrap(),
     };
     EvaluatedBoundary {
-        name: "db".into(),
         seen: Some(Box::new(observed)),
-        ..EvaluatedBoundary::default()
+        ..EvaluatedBoundary::unevaluated("db".into(), Unevaluated::Missing)
     }
 }
 
