@@ -13,6 +13,7 @@ use fencedlock_store::{
     Timers, Urgency,
     access::LoginCache,
     blocked,
+    operator_login::LastLogin,
     restore::GuardHistory,
     scheduler::{Schedulers, Work},
     sql_rules::{self, MAX_ACTIVATION_WAIT},
@@ -409,6 +410,10 @@ impl Backend for MySql {
             .with_keys(self.has_database_epochs == Some(true));
         let poller = Arc::clone(&self.poller);
         Some(poll::follow(poller, context, self.timers, on_change, on_poll).boxed())
+    }
+
+    fn last_login(&self) -> Option<Arc<LastLogin>> {
+        Some(Arc::clone(&self.context.server.tenant.last_login))
     }
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {

@@ -11,6 +11,7 @@ use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Fence,
     Handover, Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError,
     Urgency,
+    operator_login::LastLogin,
     proof::examination::KeepPartial,
     replication::{ConnectedStandby, ReplicationLog},
     resolve::ChannelBinding,
@@ -305,6 +306,9 @@ impl Redis {
         }
 
         topology.replicas.extend(server.known_nodes());
+        self.polled
+            .last_login
+            .record(&topology.run_id, server.user());
         Ok((
             Primary {
                 server,
@@ -582,6 +586,10 @@ impl Backend for Redis {
         on_poll: PollCallback,
     ) -> Option<BoxFuture<'static, ()>> {
         Some(self.clone().poll_forever(on_change, on_poll).boxed())
+    }
+
+    fn last_login(&self) -> Option<Arc<LastLogin>> {
+        Some(Arc::clone(&self.polled.last_login))
     }
 
     fn replication_after(

@@ -157,6 +157,7 @@ impl Redis {
 
         let mut reported = None;
         loop {
+            self.polled.last_login.confirm();
             on_poll(Ok(None));
             if self.needs_examination(&primary, &snapshot, last).await {
                 on_change(Change::Guard);

@@ -17,6 +17,7 @@ use super::{
     cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest},
     error::StoreError,
     fence::{Fence, Owner},
+    operator_login::LastLogin,
     permissions::PermissionReader,
     proof::examination::{Examination, ExamineError},
     replication::Replication,
@@ -242,6 +243,11 @@ pub trait Backend: Send + Sync + fmt::Debug {
         _on_change: ChangeCallback,
         _on_poll: PollCallback,
     ) -> Option<BoxFuture<'static, ()>> {
+        None
+    }
+
+    /// Where each poll of [`Backend::follow`] records its login, before it reports. `None` if the store has no logins.
+    fn last_login(&self) -> Option<Arc<LastLogin>> {
         None
     }
 

@@ -16,6 +16,7 @@ pub mod fence;
 mod identity;
 pub mod logins;
 pub mod manual_guard;
+pub mod operator_login;
 pub(crate) mod permissions;
 pub mod poller;
 pub mod preview;

@@ -23,6 +23,8 @@ pub struct Timers {
     /// How long a controller's refused pods may run without an elected owner before that is reported.
     /// A long Lease extends it.
     pub lock_out: Duration,
+    /// How long a namespace counts as a user of a login after its last poll. It spans several polls.
+    pub login_memory: Duration,
 }
 
 impl Default for Timers {
@@ -33,6 +35,7 @@ impl Default for Timers {
             claims_poll: Duration::from_mins(1),
             outage_tolerance: Duration::from_secs(15),
             lock_out: Duration::from_secs(90),
+            login_memory: Duration::from_mins(1),
         }
     }
 }

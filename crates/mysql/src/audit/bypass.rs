@@ -7,6 +7,7 @@ use fencedlock_rules::findings::finding::Finding;
 use fencedlock_store::{
     RefusedLogins,
     change_detector::fingerprint,
+    operator_login,
     write_access::{self, IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},
 };
 use serde_json::json;
@@ -55,6 +56,8 @@ const ADMINISTRATION: [&str; 12] = [
     "REPLICATION SLAVE ADMIN",
     "REPLICATION_SLAVE_ADMIN",
 ];
+/// The privileges among those that the operator gets, to create the guard for its role.
+const DEFINER_CHOICE: [&str; 2] = ["SET_USER_ID", "SET_ANY_DEFINER"];
 /// The privileges that control every guard of a server, each list with its object and that object's name.
 pub(crate) const GUARD_CONTROL: [(PrivilegeTarget<'static>, &[&str], &str); 3] = [
     (PrivilegeTarget::Server, &ADMINISTRATION, "the server"),
@@ -83,6 +86,25 @@ pub(crate) const BUILT_IN_USERS: [&str; 6] = [
     "mysql.session",
     "mysql.infoschema",
 ];
+
+/// The privileges of a user that are no bypass.
+#[derive(Clone, Copy)]
+enum Trust {
+    None,
+    /// Those that every login of the operator has. Its role has TRIGGER on all guarded schemas.
+    Operator,
+}
+
+impl Trust {
+    fn covers(self, object: PrivilegeTarget<'_>, privilege: &str) -> bool {
+        match (self, object) {
+            (Self::Operator, PrivilegeTarget::AnythingIn(SCHEMA)) => true,
+            (Self::Operator, PrivilegeTarget::Server) => DEFINER_CHOICE.contains(&privilege),
+            (Self::Operator, PrivilegeTarget::Table(_)) => privilege == "TRIGGER",
+            _ => false,
+        }
+    }
+}
 
 /// The results of the audit.
 pub(crate) struct AuditResults {
@@ -234,10 +256,16 @@ impl<'a> CatalogueFacts<'a> {
         for user in &self.privileges.users {
             let is_writer = self.spec.writer_users.contains(user);
             let is_sharing = self.spec.shared_with.contains(user);
-            let mut found = self.guard_changes(user);
+            // The operator's login for another namespace is trusted with what `guard print` grants, and no more.
+            let trust = if !is_writer && operator_login::is_default_name(user) {
+                Trust::Operator
+            } else {
+                Trust::None
+            };
+            let mut found = self.guard_changes(user, trust);
             // A writer's DDL is a limit, and a user in `sharedWith` needs no claim anyway.
             if !is_writer && !is_sharing {
-                found.extend(self.table_changes(user));
+                found.extend(self.table_changes(user, trust));
                 found.extend(self.admitted_events(user));
             }
             if is_writer || !is_sharing {
@@ -293,24 +321,28 @@ impl<'a> CatalogueFacts<'a> {
     }
 
     /// The privileges with which a user can change the fence or gain any privilege, each with the user or role that has it.
-    fn guard_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
+    fn guard_changes<'b>(&'b self, user: &'b str, trust: Trust) -> Vec<(&'b str, String)> {
         let found = GUARD_CONTROL
             .into_iter()
             .flat_map(|(object, wanted, name)| {
                 let held = self.privileges.find(user, object, wanted).into_iter();
-                held.map(move |(via, privilege)| (via, format!("has {privilege} on {name}")))
+                held.filter(move |(_, privilege)| !trust.covers(object, privilege))
+                    .map(move |(via, privilege)| (via, format!("has {privilege} on {name}")))
             });
         found.collect()
     }
 
     /// The privileges with which a user can truncate or alter a guarded table, or drop its triggers.
-    fn table_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
+    fn table_changes<'b>(&'b self, user: &'b str, trust: Trust) -> Vec<(&'b str, String)> {
         let found = self.tables.iter().flat_map(|table| {
             let held = self
                 .privileges
                 .find(user, PrivilegeTarget::Table(table), &TABLE_DDL)
                 .into_iter();
-            held.map(move |(via, privilege)| (via, format!("has {privilege} on table {table}")))
+            held.filter(move |(_, privilege)| {
+                !trust.covers(PrivilegeTarget::Table(table), privilege)
+            })
+            .map(move |(via, privilege)| (via, format!("has {privilege} on table {table}")))
         });
         found.collect()
     }
@@ -372,7 +404,8 @@ impl<'a> CatalogueFacts<'a> {
 
     /// The routines through which a user gains a bypass of their definer.
     fn routine_calls(&self, user: &str, is_writer: bool, is_sharing: bool) -> Vec<IndirectWrite> {
-        let gains_ddl = (is_writer || !is_sharing) && self.table_changes(user).is_empty();
+        let gains_ddl =
+            (is_writer || !is_sharing) && self.table_changes(user, Trust::None).is_empty();
         let is_bypass = |routine: &&DefinerRoutine| {
             routine.definer != user
                 && self.privileges.has_any(
@@ -380,10 +413,10 @@ impl<'a> CatalogueFacts<'a> {
                     PrivilegeTarget::Routine(&routine.name),
                     &["EXECUTE"],
                 )
-                && (!self.guard_changes(&routine.definer).is_empty()
+                && (!self.guard_changes(&routine.definer, Trust::None).is_empty()
                     || routine.is_procedure
                         && gains_ddl
-                        && !self.table_changes(&routine.definer).is_empty())
+                        && !self.table_changes(&routine.definer, Trust::None).is_empty())
         };
 
         let bypass = |DefinerRoutine { name, definer, .. }: &DefinerRoutine| IndirectWrite {
@@ -418,7 +451,7 @@ impl<'a> CatalogueFacts<'a> {
             if let Some((_, privilege)) = self.admitted_events(writer).first() {
                 return Some(format!("writer {writer:?} {privilege}, so its events write without a claim"));
             }
-            let (_, privilege) = self.table_changes(writer).into_iter().next()?;
+            let (_, privilege) = self.table_changes(writer, Trust::None).into_iter().next()?;
             Some(format!(
                 "writer {writer:?} {privilege}, so it can truncate or alter the table, or drop the guard"
             ))

@@ -219,9 +219,14 @@ async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Sessio
     let mut session = context.connect().await?;
     let server = Server::read(&mut session).await?;
 
-    if let Some(identity) = server.unique_identity() {
-        context.server.tenant.identify(&identity);
+    let tenant = &context.server.tenant;
+    let identity = server.unique_identity();
+    if let Some(identity) = &identity {
+        tenant.identify(identity);
     }
+    // An old MariaDB has no identity.
+    let name = identity.or_else(|| tenant.address()).unwrap_or_default();
+    tenant.last_login.record(&name, &session.login);
 
     session.remember_results(failures);
     Ok((session, server))

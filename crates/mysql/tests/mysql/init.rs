@@ -55,6 +55,8 @@ fn flags_replace_the_connection() {
         "app.*",
         "--writer-role",
         "worker",
+        "--operator-role",
+        "fencedlock",
     ];
     let (boundary, sql) = init(None, &flags).unwrap();
     assert_eq!(
@@ -94,7 +96,8 @@ async fn proposed_boundary_is_proven_with_only_the_generated_sql() {
         assert!(error.contains(expected), "{error}");
     }
 
-    let (mut boundary, sql) = init(Some(&admin), &["--writer-role", "worker"]).unwrap();
+    let flags = ["--writer-role", "worker", "--operator-role", "fencedlock"];
+    let (mut boundary, sql) = init(Some(&admin), &flags).unwrap();
     let expected = json!({
         "connection": {"secretKeyRef": {"name": "a-fencedlock", "key": "url"}},
         "sharedTables": [{"schema": "app", "name": "it's `é`"}, {"schema": "app", "name": "t"}],

@@ -14,6 +14,7 @@ use fencedlock_rules::{
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, StoreError, Timers, Urgency,
+    operator_login::LastLogin,
     proof::{
         ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, profile_limits, run,
     },
@@ -546,6 +547,10 @@ impl Backend for Conditional {
         on_poll: PollCallback,
     ) -> Option<BoxFuture<'static, ()>> {
         Some(self.database.follow(self.polled(), on_change, on_poll))
+    }
+
+    fn last_login(&self) -> Option<Arc<LastLogin>> {
+        Some(Arc::clone(&self.database.pool.tenant.last_login))
     }
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {

@@ -163,6 +163,9 @@ impl Pool {
         let session = opened.insert(self.open(&config.with_generic_plans()).await?);
         let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
         self.tenant.identify(&session.server_id);
+        self.tenant
+            .last_login
+            .record(&session.server_id, &session.user);
 
         Ok(Arc::new(Primary {
             config,

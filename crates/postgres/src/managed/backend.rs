@@ -10,8 +10,8 @@ use fencedlock_rules::SetupFault;
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, MovedBy,
     Observation, Owner, PollCallback, QueuedExamination, QueuedFenceRead, Recovery, StoreError,
-    Timers, Urgency, blocked::BlockedActivations, restore::GuardHistory, scheduler::Schedulers,
-    sql_rules, terminations::Terminated,
+    Timers, Urgency, blocked::BlockedActivations, operator_login::LastLogin, restore::GuardHistory,
+    scheduler::Schedulers, sql_rules, terminations::Terminated,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -371,6 +371,10 @@ impl Backend for Postgres {
         on_poll: PollCallback,
     ) -> Option<BoxFuture<'static, ()>> {
         Some(self.database.follow(self.polled(), on_change, on_poll))
+    }
+
+    fn last_login(&self) -> Option<Arc<LastLogin>> {
+        Some(Arc::clone(&self.database.pool.tenant.last_login))
     }
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {

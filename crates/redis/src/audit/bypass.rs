@@ -7,6 +7,7 @@ use fencedlock_core::{
     util::text::{examples, shorten},
 };
 use fencedlock_rules::findings::finding::{Finding, FindingSubject};
+use fencedlock_store::operator_login;
 
 use super::{
     acl::{AclUser, Selector, ServerCommand},
@@ -65,6 +66,8 @@ const KEYLESS: &[&str] = &[
     "cluster|migrateslots",
     "cluster|migration",
 ];
+/// The keyless commands that every login of the operator has.
+const MANAGES_USERS: &[&str] = &["acl|setuser", "acl|load"];
 /// Commands that store code which the next owner may call. They are expected of users that are not owners.
 const STORES_CODE: &[&str] = &["function|load", "function|restore"];
 
@@ -87,6 +90,8 @@ pub(crate) async fn list_writers(
     };
     let keyless = available(KEYLESS);
     let keyless_and_code = available(&[KEYLESS, STORES_CODE].concat());
+    let mut beyond_operator = keyless.clone();
+    beyond_operator.retain(|command| !MANAGES_USERS.contains(&command.name.as_str()));
 
     let mut writers = Vec::new();
     let guarded = keys;
@@ -97,6 +102,12 @@ pub(crate) async fn list_writers(
         } else if user.name == operator && operator != "default" {
             // The operator has to manage users, and its password is in a Secret.
             (writable(&user, commands, keys), Vec::new())
+        } else if operator_login::is_default_name(&user.name) && !user.is_passwordless {
+            // The operator's login for another namespace.
+            (
+                writable(&user, commands, keys),
+                allowed(&user, &beyond_operator),
+            )
         } else {
             (writable(&user, commands, keys), allowed(&user, &keyless))
         };

@@ -205,6 +205,11 @@ impl RedisServer {
         digest::hash([&transport, user, password, &self.certificates_digest])
     }
 
+    /// The user that logs in.
+    pub(crate) fn user(&self) -> &str {
+        self.info.redis_settings().username().unwrap_or("default")
+    }
+
     /// The server's host and port.
     pub fn address(&self) -> Address {
         match self.info.addr() {

@@ -3,10 +3,14 @@
 use std::{
     collections::BTreeSet,
     mem::{Discriminant, discriminant},
+    sync::Arc,
     time::Instant,
 };
 
-use fencedlock_store::change_detector::{ChangeDetector, Indicators};
+use fencedlock_store::{
+    change_detector::{ChangeDetector, Indicators},
+    operator_login::LastLogin,
+};
 use parking_lot::Mutex;
 
 use crate::{audit::denials::Lockout, connection::info::Features};
@@ -42,6 +46,8 @@ pub(crate) struct PolledBasis {
     basis: Mutex<ChangeDetector<ProofBasis>>,
     /// The kind of lock-out in the log of denials, when a poll or a proof last read it.
     lockout: Mutex<Option<Discriminant<Lockout>>>,
+    /// Proofs record it too, because the poll keeps its connection after a change of the Secret.
+    pub(crate) last_login: Arc<LastLogin>,
 }
 
 impl PolledBasis {

@@ -14,7 +14,10 @@ use super::{
     policy::{Request, Work},
     queues::{CountedConnection, Idle, Scheduler, Turn},
 };
-use crate::{access::Connector, error::StoreError, recent::RecentReads, weak_map::WeakMap};
+use crate::{
+    access::Connector, error::StoreError, operator_login::LastLogin, recent::RecentReads,
+    weak_map::WeakMap,
+};
 
 /// The timeout of a DNS lookup. After it, the server is known by its host name instead of its IP address.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -41,6 +44,7 @@ pub struct Driver {
 /// One namespace's use of a server, with one set of connection settings.
 pub struct Tenant {
     pub access: Connector,
+    pub last_login: Arc<LastLogin>,
     namespace: Arc<str>,
     driver: Driver,
     schedulers: Schedulers,
@@ -73,6 +77,7 @@ impl Tenant {
     ) -> Self {
         Self {
             access,
+            last_login: Arc::default(),
             namespace: namespace.into(),
             driver,
             schedulers: schedulers.clone(),
@@ -186,6 +191,11 @@ impl Tenant {
             by_address,
             by_identity: None,
         };
+    }
+
+    /// The `host:port` that [`Self::locate`] has recorded.
+    pub fn address(&self) -> Option<String> {
+        self.location.lock().address.clone()
     }
 
     /// Records how the server has identified itself. That joins addresses that lead to it through different proxies.
