@@ -10,6 +10,7 @@ use std::{
 use fencedlock::postgres::{self, Fence, FenceError, Lock, LockError};
 use fencedlock_core::api::{Fenced, Verdict};
 use fencedlock_lab::Lab;
+use fencedlock_store::operator_login;
 use fencedlock_test_servers::{
     postgres::{Server, connect, sqlstate, text},
     redis as redis_server,
@@ -69,7 +70,8 @@ fn generate_files(shell: &Shell<'_>, lab: &Lab, flags: &str) -> Guide {
         .expect(&report)
         .1;
     let source = printed.split_whitespace().next().unwrap();
-    let guide = guide(lab, &[("shop/billing.py:21", source)]);
+    let [shown, own] = ["shop", &lab.namespace].map(operator_login::name_for);
+    let guide = guide(lab, &[("shop/billing.py:21", source), (&shown, &own)]);
     shell.run(&format!("{} {flags}", guide.init(lab)));
     guide
 }
@@ -369,7 +371,12 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
         .split("```sh\n")
         .skip(1)
         .map(|block| block.split_once("```").unwrap().0);
-    let blocks = blocks.map(|block| block.replace("-n shop", &format!("-n {}", lab.namespace)));
+    let [shown, own] = ["shop", &lab.namespace].map(operator_login::name_for);
+    let blocks = blocks.map(|block| {
+        block
+            .replace("-n shop", &format!("-n {}", lab.namespace))
+            .replace(&shown, &own)
+    });
     let [create_role, add_role, remove_role] = blocks.collect::<Vec<_>>().try_into().unwrap();
     let run = async |script: &str| run_beside_jobs(&shell, script).await;
 

@@ -13,6 +13,7 @@ use fencedlock_lab::{
     lease::{LONG_LEASE, acquired_at},
     service_account::{ACCOUNT, Fixture},
 };
+use fencedlock_store::operator_login;
 use fencedlock_test_servers::{
     mysql::{INSERT, NO_CLAIM, OK, Server},
     postgres::{Db, sqlstate, text},
@@ -608,7 +609,10 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
         "kubectl delete secret job-fencedlock -n {namespace}"
     ));
     shell.assert_fails(&database, "its password is unchanged");
-    server.sql("drop user fencedlock");
+    server.sql(&format!(
+        "drop user {}",
+        operator_login::name_for(namespace)
+    ));
     // The second run must leave the login working.
     shell.run(&database);
     shell.run(&database);
@@ -702,7 +706,8 @@ async fn a_redis_client_is_fenced_in_two_rounds() {
     let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port));
     shell.run(&database);
     // A node without the user gets the password in the Secret.
-    server.query("ACL DELUSER fencedlock").await;
+    let login = operator_login::name_for(&lab.namespace);
+    assert_eq!(server.query(&format!("ACL DELUSER {login}")).await, "1");
     shell.run(&database);
     shell.assert_repairs_its_secret(&database, server.port);
     shell.assert_clean("manifests");

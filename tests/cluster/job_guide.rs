@@ -340,7 +340,7 @@ async fn redis_users_that_a_restart_would_lose_are_a_problem_before_it() {
 
     // Users that the configuration declares need no aclfile.
     let users =
-        shell.run_for_output("$REDIS_CLIENT ACL LIST | grep '^user fencedlock \\|^user default '");
+        shell.run_for_output("$REDIS_CLIENT ACL LIST | grep '^user fencedlock_\\|^user default '");
     let config = server.dir.join("redis.conf");
     let text = std::fs::read_to_string(&config).unwrap();
     std::fs::write(&config, text + &users).unwrap();

@@ -243,7 +243,7 @@ fn reason_to_observe(
 
     let may_be_refused = |role: &&Role| {
         role.can_login
-            && role.name != choices.operator_role
+            && !choices.is_operator(&role.name)
             && !catalogue.readers.contains(&role.name)
             && !role
                 .inherits

@@ -6,6 +6,7 @@ use fencedlock_core::{
     api::{BoundaryType, LockClass},
     util::text::{is_dns_label, is_dns_subdomain},
 };
+use fencedlock_store::operator_login;
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
@@ -182,7 +183,8 @@ pub struct Choices {
     /// The time from which a risk acceptance runs.
     pub now: Timestamp,
     pub secret: Option<String>,
-    pub operator_role: String,
+    /// The operator's login in the store. `None` gives the namespace one of its own.
+    pub operator_role: Option<String>,
     /// The operator's ServiceAccount.
     pub operator: NamespacedName,
     /// The kubeconfig context for the generated commands.
@@ -219,6 +221,17 @@ impl Choices {
             }
         }
         Ok(())
+    }
+
+    /// The operator's login for the boundaries of a namespace.
+    pub(super) fn operator_login(&self, namespace: &str) -> String {
+        let by_default = || operator_login::name_for(namespace);
+        self.operator_role.clone().unwrap_or_else(by_default)
+    }
+
+    /// Whether a login is the operator's, for this namespace or another one.
+    pub(super) fn is_operator(&self, login: &str) -> bool {
+        self.operator_role.as_deref() == Some(login) || operator_login::is_default_name(login)
     }
 
     /// `kubectl` with the chosen context, for a shell.

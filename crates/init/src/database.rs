@@ -28,7 +28,12 @@ use super::{
 };
 
 /// The lines of database.sh that are filled in.
-const SCRIPT_SETTINGS: &str = "namespace=NAMESPACE secret=SECRET role=ROLE\nkube() { kubectl";
+const SCRIPT_SETTINGS: &str =
+    "namespace=NAMESPACE secret=SECRET role=ROLE default_role=DEFAULT_ROLE\nkube() { kubectl";
+
+/// The query for the OID and the name of each of the operator's logins on a PostgreSQL server. It is also part of a
+/// shell string in double quotes.
+const OPERATOR_LOGINS: &str = include_str!("operator_logins.sql").trim_ascii_end();
 
 pub(crate) const CHECK_NOTE: &str = "After database.sh, fencedlock check --filename manifests lists what is still wrong, and changes nothing.";
 
@@ -69,7 +74,7 @@ pub(crate) fn plan(
         proposal,
     } = *boundary;
 
-    let role = &choices.operator_role;
+    let role = &choices.operator_login(lock.namespace);
     let dialect = choices.database_type.dialect();
     check_names(secret, role, proposal, dialect)?;
 
@@ -110,6 +115,7 @@ pub(crate) fn plan(
         .push(("database.sh", script(dialect.script, lock, secret, choices)));
 
     add_notes(
+        role,
         proposal,
         catalogue,
         choices,
@@ -129,20 +135,20 @@ pub(crate) fn plan(
 
 /// Adds the notes about what the guard refuses, and about the privileges that could bypass it.
 fn add_notes(
+    role: &str,
     proposal: &Proposal,
     catalogue: Option<&Catalogue>,
     choices: &Choices,
     admits_unclaimed_writes: bool,
     output: &mut GeneratedFiles,
 ) {
-    let role = &choices.operator_role;
     let dialect = choices.database_type.dialect();
 
     if proposal.has_triggers() {
         output.notes.extend(trigger_notes(proposal));
-        output
-            .notes
-            .extend(admits_unclaimed_writes.then(|| one_role_note(&proposal.writer, choices)));
+        output.notes.extend(
+            admits_unclaimed_writes.then(|| one_role_note(&proposal.writer, role, choices)),
+        );
         output.notes.extend(
             catalogue
                 .iter()
@@ -172,15 +178,21 @@ pub(crate) fn script(
     secret: &str,
     choices: &Choices,
 ) -> String {
+    let role = choices.operator_login(lock.namespace);
+    // The script treats a role that the user has named as that user's decision.
+    let default_role = choices
+        .operator_role
+        .as_ref()
+        .map_or(role.as_str(), |_| "''");
     let settings = format!(
-        "namespace={} secret={secret} role={}\nkube() {{ {}",
+        "namespace={} secret={secret} role={role} default_role={default_role}\nkube() {{ {}",
         lock.namespace,
-        choices.operator_role,
         choices.kubectl()
     );
 
     template
         .replacen("@known_password@\n", include_str!("known_password.sh"), 1)
+        .replacen("@operator_logins@", OPERATOR_LOGINS, 1)
         .replacen(SCRIPT_SETTINGS, &settings, 1)
 }
 
@@ -348,7 +360,7 @@ fn acceptance_lines(team: &str, proposal: &Proposal, choices: &Choices) -> [Stri
 }
 
 /// Explains the limit `UnclaimedWritesPass`.
-fn one_role_note(writer: &str, choices: &Choices) -> String {
+fn one_role_note(writer: &str, operator: &str, choices: &Choices) -> String {
     let verdict = if choices.accepted_by.is_some() {
         "spec.riskAcceptance accepts that for a year. RiskAccepted with FENCED Partly is the normal result for a \
          process that both serves requests and takes locks"
@@ -358,8 +370,7 @@ fn one_role_note(writer: &str, choices: &Choices) -> String {
     format!(
         "A former owner's claim is refused, but a write of {writer:?} that loses its claim is admitted (limit \
          UnclaimedWritesPass). {verdict}. A separate worker process can get a role of its own: fencedlock guard print \
-         manifests/lock.yaml --operator-role {} --worker-role NAME",
-        choices.operator_role
+         manifests/lock.yaml --operator-role {operator} --worker-role NAME"
     )
 }
 
@@ -405,6 +416,7 @@ fn roles_sql(operator: &str, proposal: &Proposal) -> String {
         &[
             ("@operator@", escape_literal(operator)),
             ("@triggers@", triggers),
+            ("@operator_logins@", OPERATOR_LOGINS.to_owned()),
         ],
     )
 }

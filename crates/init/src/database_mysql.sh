@@ -1,22 +1,29 @@
 #!/bin/sh
 # Creates the operator's user with a random password, which is stored only in a Secret, and applies roles.sql. It can be repeated.
-# The password of an existing user is copied from the Secret of another workload.
+# The password of an existing user is copied from the Secret of another workload in this namespace.
 #
 # usage: MYSQL_CLIENT='mysql --defaults-extra-file=admin.cnf' sh database.sh HOST:PORT [CA_FILE]
 #
 # MYSQL_CLIENT is the command that logs in to the primary as an administrator. HOST:PORT is that server, not a pooler, as the operator's
 # pods reach it. With CA_FILE the operator verifies the server's certificate. Otherwise it uses MYSQL_SSL_MODE, by default REQUIRED.
 set -eu
-namespace=NAMESPACE secret=SECRET role=ROLE
+namespace=NAMESPACE secret=SECRET role=ROLE default_role=DEFAULT_ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
 sql() { $client --batch --default-character-set=utf8mb4 "$@"; }
 die() { echo "database.sh: $*" >&2; exit 1; }
+schemes='m[a-z]*'
 @known_password@
 
 address=${1:?name the primary as HOST:PORT}
 ca_file=${2:-}
 client=${MYSQL_CLIENT:?set it to the mysql command that logs in as an administrator}
 has_secret=$(kube get secret "$secret" --ignore-not-found --output name)
+logins=$(sql --skip-column-names --execute "select distinct user from mysql.db where db = 'fencedlock' and drop_priv = 'Y'")
+keep_earlier_login "$logins"
+roles=$(sed "${default_role:+s/$default_role/$role/g}" "$(dirname "$0")/roles.sql")
+if requires_separation && [ -n "$logins" ] && ! echo "$logins" | grep -Fqx "$role"; then
+  refuse_other_logins "$logins" "All logins of a server share the schema fencedlock, so each can change another's fences and routines, and reach its rows through those. Give each namespace a server of its own"
+fi
 has_user=$(sql --execute "select 1 from mysql.user where user = '$role' and host = '%'")
 
 # Other boundaries may depend on the password of an existing user.
@@ -25,8 +32,9 @@ if [ -z "$has_user" ]; then
   [ -z "$has_secret" ] || die "Secret $namespace/$secret exists, but this server has no user $role@%: delete the Secret, or check MYSQL_CLIENT"
   set_password=create
 elif [ -z "$has_secret" ]; then
-  password=$(known_password 'm[a-z]*')
+  password=$(known_password)
   [ -n "$password" ] || [ "${RESET_PASSWORD:-}" != yes ] || set_password=alter
+  [ -n "$password$set_password" ] || [ -z "$default_role" ] || die "nothing was changed. User $role exists, so its password is unchanged: $no_password"
 else
   correct_address
 fi
@@ -48,6 +56,6 @@ if [ -n "$password" ]; then
   has_secret=yes
 fi
 
-sql < "$(dirname "$0")/roles.sql"
+printf '%s\n' "$roles" | sql
 [ -n "$has_secret" ] || die "roles.sql is applied. User $role existed, so its password is unchanged: $no_password"
 echo "Applied roles.sql. The operator's login is in Secret $namespace/$secret."

@@ -6,10 +6,11 @@
 # REDIS_CLIENT is the command that logs in to one node as an administrator; put the password into REDISCLI_AUTH. HOST:PORT is the primary, as
 # the operator's pods reach it. With CA_FILE, or with REDIS_SCHEME=rediss for a public CA, the operator uses TLS.
 set -eu
-namespace=NAMESPACE secret=SECRET role=ROLE
+namespace=NAMESPACE secret=SECRET role=ROLE default_role=DEFAULT_ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
 redis() { echo "$*" | $client; }
 die() { echo "database.sh: $*" >&2; exit 1; }
+schemes='rediss\{0,1\}'
 @known_password@
 
 address=${1:?name the primary as HOST:PORT}
@@ -19,6 +20,11 @@ if [ -n "$ca_file" ]; then scheme=rediss; else scheme=${REDIS_SCHEME:-redis}; fi
 has_secret=$(kube get secret "$secret" --ignore-not-found --output name)
 users=$(redis ACL USERS)
 echo "$users" | grep -qx default || die "REDIS_CLIENT may not list the users: $users"
+logins=$(redis ACL LIST | sed -n 's/^user \([^ ]*\) on.* ~fencedlock:\* .*/\1/p')
+keep_earlier_login "$logins"
+if requires_separation && [ -n "$logins" ] && ! echo "$logins" | grep -Fqx "$role"; then
+  refuse_other_logins "$logins" "Each can change another's fences, and create a user that has all keys. Give each namespace a server of its own"
+fi
 has_user=$(echo "$users" | grep -x "$role") || true
 create_secret() {
   printf %s "$scheme://$role:$password@$address" |
@@ -31,7 +37,7 @@ resets=''
 
 # Other boundaries and nodes may depend on the password of an existing user.
 if [ -z "$has_user" ] || [ -z "$has_secret" ] || [ -n "$resets" ]; then
-  password=$(known_password 'rediss\{0,1\}')
+  password=$(known_password)
   [ -n "$password$resets" ] || [ -z "$has_user" ] || die "user $role exists, so its password is unchanged: $no_password"
   [ -n "$password" ] || [ -z "$has_secret" ] || die "Secret $namespace/$secret has no URL of $role at $address: delete the Secret, or check the address"
   [ -n "$password" ] || password=$(random_password)

@@ -21,6 +21,10 @@ pub(super) fn postgres(
     grants.push(format!(
         "pg_read_all_stats and pg_signal_backend to {operator:?}"
     ));
+    grants.push(
+        "if the operator has another login in this database: the schema fencedlock to you, and USAGE and CREATE on it to each login"
+            .to_owned(),
+    );
     grants
 }
 

@@ -67,7 +67,7 @@ pub(super) fn add_hand_over(
         format!(
             "fencedlock guard print manifests/lock.yaml --namespace {} --database-epochs --operator-role {} > hand-over.sql \
              && psql --no-psqlrc --set ON_ERROR_STOP=1 --dbname \"$FENCEDLOCK_DATABASE_URL\" --file hand-over.sql",
-            lock.namespace, choices.operator_role
+            lock.namespace, choices.operator_login(lock.namespace)
         ),
     );
 }

@@ -76,7 +76,7 @@ fn likely_writer<'a>(catalogue: Option<&'a Catalogue>, choices: &Choices) -> Opt
         catalogue.is_some_and(|own| own.tables.iter().any(|table| table.writers.contains(name)))
     };
     let logins = catalogue?.roles.iter().filter(|role| {
-        role.can_login && !role.is_administrator && role.name != choices.operator_role
+        role.can_login && !role.is_administrator && !choices.is_operator(&role.name)
     });
     logins
         .max_by_key(|role| may_write(&role.name))

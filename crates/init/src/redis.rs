@@ -54,7 +54,7 @@ pub(crate) fn plan(
     choices: &Choices,
     output: &mut GeneratedFiles,
 ) -> Result<Vec<String>, InitError> {
-    let operator = &choices.operator_role;
+    let operator = &choices.operator_login(lock.namespace);
     database::check_script_names(secret, operator, MAX_OPERATOR_NAME)?;
     if operator == "default" {
         return Err(InitError::Invalid(
@@ -85,7 +85,7 @@ pub(crate) fn plan(
         format!("    keys: [{}]", keys.join(", ")),
     ]);
 
-    lines.extend(exempt_administrators(catalogue, operator, output));
+    lines.extend(exempt_administrators(catalogue, choices, output));
 
     let script = database::script(include_str!("database_redis.sh"), lock, secret, choices);
     output.files.push((
@@ -118,13 +118,13 @@ pub(crate) fn plan(
 /// Returns the lines that exempt the server's administrators, and adds a note about them to `output`.
 fn exempt_administrators(
     catalogue: Option<&Catalogue>,
-    operator: &str,
+    choices: &Choices,
     output: &mut GeneratedFiles,
 ) -> Vec<String> {
     let exempt: Vec<_> = catalogue
         .iter()
         .flat_map(|catalogue| &catalogue.administrators)
-        .filter(|user| *user != operator)
+        .filter(|user| !choices.is_operator(user))
         .collect();
     if exempt.is_empty() {
         return Vec::new();

@@ -225,7 +225,7 @@ pub(super) fn propose(
     require_known_tables(catalogue, &proposal)?;
 
     if proposal.shared_with.is_empty() {
-        proposal.shared_with = other_writers(catalogue, &proposal, writer, &choices.operator_role);
+        proposal.shared_with = other_writers(catalogue, &proposal, writer, choices);
     }
     Ok(proposal)
 }
@@ -291,16 +291,15 @@ fn administrators(catalogue: &Catalogue, choices: &Choices) -> Vec<String> {
     catalogue
         .administrators
         .iter()
-        .filter(|user| **user != choices.operator_role)
+        .filter(|user| !choices.is_operator(user))
         .cloned()
         .collect()
 }
 
-fn logins<'a>(catalogue: &'a Catalogue, operator: &str) -> impl Iterator<Item = &'a Role> {
-    catalogue
-        .roles
-        .iter()
-        .filter(move |role| role.can_login && !role.is_administrator && role.name != operator)
+fn logins<'a>(catalogue: &'a Catalogue, choices: &Choices) -> impl Iterator<Item = &'a Role> {
+    catalogue.roles.iter().filter(move |role| {
+        role.can_login && !role.is_administrator && !choices.is_operator(&role.name)
+    })
 }
 
 /// The chosen role, or else the only login that may write.
@@ -336,9 +335,7 @@ fn only_writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Ro
             .iter()
             .any(|table| table.writers.contains(&role.name))
     };
-    let candidates: Vec<_> = logins(catalogue, &choices.operator_role)
-        .filter(may_write)
-        .collect();
+    let candidates: Vec<_> = logins(catalogue, choices).filter(may_write).collect();
 
     let names: Vec<_> = candidates.iter().map(|role| role.name.as_str()).collect();
     match candidates[..] {
@@ -390,7 +387,7 @@ fn other_writers(
     catalogue: &Catalogue,
     proposal: &Proposal,
     writer: &Role,
-    operator: &str,
+    choices: &Choices,
 ) -> BTreeSet<String> {
     let tables: Vec<_> = catalogue
         .tables
@@ -398,7 +395,7 @@ fn other_writers(
         .filter(|table| proposal.includes(table))
         .collect();
 
-    let others = logins(catalogue, operator).filter(|role| {
+    let others = logins(catalogue, choices).filter(|role| {
         !role.inherits.contains(&writer.name)
             && tables
                 .iter()

@@ -35,7 +35,7 @@ fn no_choices() -> Choices {
         accepted_by: None,
         now: "2027-01-01T12:00:00Z".parse().unwrap(),
         secret: None,
-        operator_role: "fencedlock".to_owned(),
+        operator_role: None,
         operator: "fencedlock/fencedlock".parse().unwrap(),
         context: None,
         kubeconfig: None,
@@ -133,7 +133,7 @@ fn each_missing_decision_is_asked_for() {
     assert!(
         file(&output, "database.sh")
             .unwrap()
-            .contains("\nnamespace=shop secret=app-fencedlock role=fencedlock\n")
+            .contains("\nnamespace=shop secret=app-fencedlock role=fencedlock_shop_8d9001d32c6a ")
     );
 }
 
@@ -145,7 +145,7 @@ fn a_mysql_boundary_is_generated_from_flags_alone() {
             database_type: DatabaseType::MySql,
             tables: vec![table.to_owned()],
             writer_role: Some("worker".to_owned()),
-            operator_role: operator.to_owned(),
+            operator_role: Some(operator.to_owned()),
             ..critical()
         };
         plan(&facts, None, &choices)
@@ -160,7 +160,7 @@ fn a_mysql_boundary_is_generated_from_flags_alone() {
         ("roles.sql", "trigger on `shop`.`a``b` to `op`@`%`;"),
         (
             "database.sh",
-            "\nnamespace=shop secret=app-fencedlock role=op\n",
+            "\nnamespace=shop secret=app-fencedlock role=op default_role=''\n",
         ),
         ("database.sh", "mysql://"),
     ] {

@@ -133,9 +133,10 @@ pub(crate) struct Args {
     /// The team that accepts, for a year, that the writer role can also write without a claim
     #[arg(long, value_name = "TEAM", help_heading = DATABASE)]
     accepted_by: Option<String>,
-    /// The operator's PostgreSQL role, or MySQL or Redis user
-    #[arg(long, default_value = "fencedlock", value_name = "ROLE", help_heading = DATABASE)]
-    operator_role: String,
+    /// The operator's PostgreSQL role, or MySQL or Redis user (default: one for the namespace, or the one that it
+    /// already has for the server)
+    #[arg(long, value_name = "ROLE", help_heading = DATABASE)]
+    operator_role: Option<String>,
     /// The Secret whose key url holds the operator's connection URL (default: LOCK-fencedlock)
     #[arg(long, value_name = "NAME", help_heading = DATABASE)]
     secret: Option<String>,
