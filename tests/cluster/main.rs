@@ -64,6 +64,7 @@ mod secrets;
 mod service_account;
 mod serving;
 mod status;
+mod teams;
 mod tenants;
 mod ui;
 mod verdicts;

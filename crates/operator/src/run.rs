@@ -25,7 +25,7 @@ use super::{
     shard::{Shard, ShardConfig},
     shards::Shards,
     state::{
-        cleanups::Cleanups, guard_index::GuardIndex, guard_record::GuardRecord,
+        cleanups::Cleanups, guard_index::GuardIndex, guard_record::GuardRecord, logins::Logins,
         watch_health::WatchHealth,
     },
     watch,
@@ -75,6 +75,7 @@ pub fn prepare(
     let context = ShardContext {
         client,
         settings,
+        logins: Arc::new(Logins::new(backends.timers().login_memory)),
         backends,
         metrics,
         shards: Arc::new(Shards::new(namespaces.len())),
@@ -201,6 +202,7 @@ struct ShardContext {
     metrics: Arc<Metrics>,
     shards: Arc<Shards>,
     guards: Arc<GuardIndex>,
+    logins: Arc<Logins>,
     deletions: Arc<Notify>,
     record: Arc<GuardRecord>,
     cleanups: Arc<Cleanups>,
@@ -237,6 +239,7 @@ async fn run_shard(
         backends: context.backends,
         metrics: context.metrics,
         guards: context.guards,
+        logins: context.logins,
         deletions: context.deletions,
         record: context.record,
         cleanups: context.cleanups,

@@ -208,6 +208,8 @@ pub enum Reason {
     RenewalsStopped,
     /// The operator lacks a privilege or a server setting that it needs to terminate a stalled owner.
     TerminationUnavailable,
+    /// A boundary of another namespace uses the same login on the same server.
+    LoginShared,
     /// A guard has recently refused writes that had no claim, so an application may be locked out.
     WritesWithoutClaim,
     /// The operator stopped because its installation is being deleted, and withdrew the verdict.

@@ -27,6 +27,8 @@ pub(crate) struct ProblemFacts {
     pub(crate) has_result: bool,
     /// Whether the guard locks a controller out. `None` while this process cannot tell.
     pub(crate) is_locked_out: Option<bool>,
+    /// Whether another namespace has the same login. `None` while the boundary is not polled.
+    pub(crate) is_login_shared: Option<bool>,
     pub(crate) gaps: Option<Gaps>,
     /// The operator's user name, if a fix needs it.
     pub(crate) operator: Option<String>,
@@ -46,10 +48,17 @@ pub(crate) fn of_boundary(
     status: &WriteBoundaryStatus,
 ) -> Vec<Problem> {
     let boundary = observed.boundary;
+    // A boundary that waits for its lock gets no poll that could end the problem.
+    let was_login_shared = problems::reports_shared_login(boundary);
+    let is_login_shared = facts
+        .is_login_shared
+        .unwrap_or_else(|| was_login_shared && observed.lock.is_some());
+
     let lacks_results =
         !facts.has_result || observed.coverage.is_none() && status.coverage.is_some();
     if lacks_results
         && facts.preview.is_none()
+        && is_login_shared == was_login_shared
         && let Some(recorded) = &boundary.status
         && has_same_findings(recorded, status)
     {
@@ -70,6 +79,7 @@ pub(crate) fn of_boundary(
     let checks = Checks {
         lockout: lockout.as_ref(),
         shared_writer,
+        is_login_shared,
         field_errors: &observed.field_errors,
         gaps: facts.gaps.as_ref(),
         other_locks: &facts.other_locks,

@@ -41,6 +41,10 @@ pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) 
             .jobs
             .boundary_watches
             .is_locked_out(&key_of(observed.boundary), &spec_version(observed.boundary)),
+        is_login_shared: shard
+            .jobs
+            .boundary_watches
+            .is_login_shared(&key_of(observed.boundary)),
         has_result: shard.jobs.proofs.has_result(observed.boundary),
         gaps: shard.jobs.coverage.gaps(observed.boundary),
         operator: if needs_name {

@@ -173,8 +173,7 @@ fn watch_for_changes(
     };
 
     shard.jobs.boundary_watches.follow(
-        key,
-        spec_version(boundary),
+        boundary,
         backend,
         shard.backends.timers().outage_tolerance,
         callbacks,

@@ -14,6 +14,7 @@ pub(crate) mod guard_index;
 pub(crate) mod guard_record;
 mod interner;
 pub(crate) mod ledgers;
+pub(crate) mod logins;
 pub(crate) mod outages;
 mod periodic;
 pub(crate) mod previews;

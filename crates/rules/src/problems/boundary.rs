@@ -36,12 +36,19 @@ pub struct Checks<'a> {
     pub lockout: Option<&'a Problem>,
     /// The problem of another lock whose workers write one of the tables with the same role.
     pub shared_writer: Option<&'a Problem>,
+    /// Whether a boundary of another namespace has the same login on the same server.
+    pub is_login_shared: bool,
     /// If the boundary's lock does not exist, the locks of its namespace.
     pub other_locks: &'a [String],
 }
 
 const OBSERVING: &str = "mode Observe refuses no writes: set spec.mode to Enforce once fencedlock status reports that \
                          as safe";
+
+/// It says nothing about the other namespace, because the readers of this one may have no access there.
+const LOGIN_SHARED: &str = "another namespace uses this boundary's login on the same server, so its users can get the \
+                            operator's access to your data: ask the server's administrator for a login of this \
+                            namespace's own, put it into the Secret, and have the shared one dropped";
 
 /// Lists a boundary's problems, most urgent first. A verdict below `RiskAccepted` always has one.
 pub fn of_boundary(
@@ -89,6 +96,11 @@ pub fn of_boundary(
     // Added only now, because they explain no verdict.
     problems.extend(checks.shared_writer.cloned());
     problems.extend(checks.lockout.cloned());
+    problems.extend(
+        checks
+            .is_login_shared
+            .then(|| Problem::new(Reason::LoginShared, LOGIN_SHARED)),
+    );
     problems.extend(
         checks
             .gaps
@@ -226,6 +238,12 @@ pub fn current(boundary: &WriteBoundary) -> Vec<Problem> {
         problem.boundary.clone_from(&boundary.metadata.name);
     }
     problems
+}
+
+/// Whether the boundary's status reports a shared login.
+pub fn reports_shared_login(boundary: &WriteBoundary) -> bool {
+    let mut recorded = boundary.status.iter().flat_map(|status| &status.problems);
+    recorded.any(|problem| problem.reason == Reason::LoginShared)
 }
 
 /// The placeholders, and a reference to a lock that resembles the name of another.

@@ -61,6 +61,7 @@ pub(super) fn urgency(problem: &Problem) -> Priority {
         Reason::Observing | Reason::ProofPending | Reason::Draining => Priority::NextStep,
         Reason::RenewalsStopped
         | Reason::TerminationUnavailable
+        | Reason::LoginShared
         | Reason::RiskAcceptanceExpiresSoon
         | Reason::NothingMatched
         | Reason::OutcomesUnknown

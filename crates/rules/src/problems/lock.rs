@@ -47,12 +47,13 @@ pub fn of_lock(
     }
 
     if verdict == Verdict::NotRequired {
-        // The lock needs no guard, but one that it has can still lock an application out.
-        problems.extend(
-            inherited
-                .into_iter()
-                .filter(|problem| problem.reason == Reason::WritesWithoutClaim),
-        );
+        // The lock needs no guard, but one that it has can still lock an application out, or expose its data.
+        problems.extend(inherited.into_iter().filter(|problem| {
+            matches!(
+                problem.reason(),
+                Some(Reason::WritesWithoutClaim | Reason::LoginShared)
+            )
+        }));
     } else {
         problems.extend(registration(lock, status, findings, &inherited));
         problems.extend(inherited);

@@ -12,7 +12,7 @@ mod lock_findings;
 pub mod predicted;
 mod setup;
 
-pub use boundary::{Checks, current, of_boundary};
+pub use boundary::{Checks, current, of_boundary, reports_shared_login};
 pub use boundary_findings::{BoundaryFindings, BoundaryResults};
 pub use list::{BOUNDARY_BOUNDS, LOCK_BOUNDS, bounded};
 pub use lock::{holder_name, mistyped_lock, of_lock};
