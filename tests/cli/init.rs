@@ -391,7 +391,7 @@ fn a_node_client_that_the_library_instruments_needs_no_check() {
 #[test]
 fn by_default_transactions_are_checked_and_the_operator_gets_nothing_on_the_application() {
     for (driver, section, privilege_on_tables) in [
-        ("psycopg", "postgres", "owner"),
+        ("psycopg", "postgres", "table_owner"),
         ("mysqlclient", "mysql", "trigger on `"),
     ] {
         let project = project(&[("job.py", PYTHON), ("requirements.txt", driver)]);
@@ -415,7 +415,7 @@ fn by_default_transactions_are_checked_and_the_operator_gets_nothing_on_the_appl
         let sql = fs::read_to_string(project.path("fencedlock-shop/roles.sql")).unwrap();
         let mut grants = sql.lines().filter(|line| line.contains("grant "));
         assert!(
-            grants.all(|line| !line.contains(privilege_on_tables) && !line.contains("grant %I")),
+            grants.all(|line| !line.contains(privilege_on_tables) && !line.contains("grant %I to %I")),
             "{sql}"
         );
     }

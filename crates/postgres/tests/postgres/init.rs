@@ -205,6 +205,41 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
     assert!(is_proven(&examined), "{examined:#?}");
 }
 
+#[tokio::test]
+async fn none_of_several_logins_in_a_database_owns_the_guards_schema() {
+    let server = Server::start("init-logins", &[]);
+    let root = connect(&server.url("postgres", "postgres")).await;
+    root.batch_execute("create role job login").await.unwrap();
+    let [red, blue] = ["red", "blue"].map(|team| {
+        let flags = format!("--source job.py:1 --accepted-by team --writer-role job --operator-role fencedlock_{team}");
+        init(None, &flags).unwrap().1
+    });
+    let schema = "select concat_ws(' ', nspowner::regrole, has_schema_privilege('fencedlock_red', oid, 'create with grant option'),
+        has_schema_privilege('job', oid, 'create')) from pg_namespace where nspname = 'fencedlock'";
+    let installation = "create schema fencedlock authorization fencedlock_red;";
+
+    for (database, script, expected) in [
+        (
+            "alone",
+            format!("{red}{installation}{red}"),
+            "fencedlock_red t f",
+        ),
+        ("before_a_guard", format!("{red}{blue}"), "postgres t f"),
+        (
+            "after_a_guard",
+            format!("{red}{installation}{blue}{red}"),
+            "postgres t f",
+        ),
+    ] {
+        root.batch_execute(&format!("create database {database}"))
+            .await
+            .unwrap();
+        let admin = connect(&server.url("postgres", database)).await;
+        admin.batch_execute(&script).await.unwrap();
+        assert_eq!(text(&admin, schema).await, expected, "{database}");
+    }
+}
+
 /// The statements of the manual that drop the roles, with this test's names.
 fn sql_for_leaving() -> String {
     let page = fs::read_to_string(repository().join("docs/leave.md")).unwrap();
