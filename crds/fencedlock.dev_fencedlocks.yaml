@@ -62,6 +62,10 @@ spec:
       name: Valid Until
       priority: 1
       type: string
+    - jsonPath: .status.workload
+      name: Workload
+      priority: 1
+      type: string
     - jsonPath: .status.problems[0].message
       name: Message
       priority: 1
@@ -77,7 +81,7 @@ spec:
               class:
                 description: |-
                   `CorrectnessCritical` if two concurrent owners would corrupt data, or `EfficiencyOnly` if they would
-                  only duplicate work.
+                  only duplicate work. Required, except in a lock that the operator has discovered, and never removable.
                 enum:
                 - CorrectnessCritical
                 - EfficiencyOnly
@@ -185,6 +189,13 @@ spec:
                 x-kubernetes-validations:
                 - message: exactly one of lease and external must be set
                   rule: has(self.lease) != has(self.external)
+              discovered:
+                description: |-
+                  Set by the operator when it lists an undeclared lock: the Lease or the workload that shows it, as `KIND/NAME`.
+                  It has no effect once the lock has a class.
+                maxLength: 320
+                minLength: 1
+                type: string
               epochFloor:
                 default: 0
                 description: |-
@@ -293,9 +304,15 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
             required:
-            - class
             - coordinator
             type: object
+            x-kubernetes-validations:
+            - fieldPath: .class
+              message: choose CorrectnessCritical or EfficiencyOnly
+              reason: FieldValueRequired
+              rule: has(self.class) || has(self.discovered)
+            - message: class cannot be removed
+              rule: "!has(oldSelf.class) || has(self.class)"
           status:
             default:
               conditions:
@@ -429,6 +446,42 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              deletedLock:
+                description: >-
+                  The declaration that an `Unclassified` lock had, if the operator saw its
+                  deletion.
+                properties:
+                  at:
+                    description: The time at which the operator saw the deletion.
+                    format: date-time
+                    type: string
+                  class:
+                    description: Its class.
+                    enum:
+                    - CorrectnessCritical
+                    - EfficiencyOnly
+                    type: string
+                  lease:
+                    description: The name of its Lease.
+                    maxLength: 253
+                    type: string
+                  name:
+                    description: Its name.
+                    maxLength: 253
+                    type: string
+                  system:
+                    description: The system of its external coordinator.
+                    maxLength: 253
+                    type: string
+                  workloads:
+                    description: Its workloads, in the form of the annotation `fencedlock.dev/workloads`.
+                    maxLength: 1024
+                    type: string
+                required:
+                - at
+                - class
+                - name
+                type: object
               deletionPolicy:
                 description: |-
                   `Open` if every enforcing boundary of the lock has `deletionPolicy: Open`, so that deleting the lock opens
@@ -842,6 +895,10 @@ spec:
                   type: object
                 maxItems: 10
                 type: array
+              unusedSince:
+                description: The time since which neither the lock's Lease nor any of its workloads exists.
+                format: date-time
+                type: string
               validUntil:
                 description: |-
                   The time at which the first proof or risk acceptance behind the verdict expires. A running operator
@@ -854,6 +911,7 @@ spec:
                   The result of evaluating a lock's fencing. The first value that applies is
                   used, in this order.
                 enum:
+                - Unclassified
                 - Invalid
                 - NotRequired
                 - Violated
@@ -867,6 +925,10 @@ spec:
                   The time at which the operator first recorded this verdict, or renewed it after
                   it had expired. An earlier version may have had it for longer.
                 format: date-time
+                type: string
+              workload:
+                description: The workload of an `Unclassified` lock, as `KIND/NAME`.
+                maxLength: 512
                 type: string
             type: object
             x-kubernetes-map-type: atomic

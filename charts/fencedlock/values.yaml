@@ -157,6 +157,10 @@ podDisruptionBudget:
   # A PodDisruptionBudget, if there are two or more replicas.
   enabled: true
 
+discovery:
+  # Lists each undeclared lock as a FencedLock with the verdict `Unclassified`. It needs `admission.enabled`. Without `rbac.readPods`, it lists only Leases.
+  enabled: true
+
 admission:
   # ValidatingAdmissionPolicies: a user who registers a WriteBoundary must be allowed to read its Secret and to change its targets, and
   # needs the verb `acceptrisk` to accept a risk or to weaken a critical lock. A lock's `podNamespace` needs `get` on its pods. They also warn at `kubectl apply`. Installing

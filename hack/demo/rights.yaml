@@ -325,3 +325,96 @@ subjects:
 - kind: ServiceAccount
   name: fencedlock
   namespace: fencedlock
+---
+# Source: fencedlock/templates/discovery.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fencedlock-discovery
+  labels:
+    app.kubernetes.io/name: fencedlock
+    app.kubernetes.io/instance: fencedlock
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
+# Each undeclared lock is listed as a FencedLock without a class.
+- apiGroups: [fencedlock.dev]
+  resources: [fencedlocks]
+  verbs: [create, delete]
+# Those must leave room in a quota for the declarations.
+- apiGroups: [""]
+  resources: [resourcequotas]
+  verbs: [list]
+# The workloads, and the ConfigMaps that they refer to, show the locks that are no Leases.
+- apiGroups: [apps]
+  resources: [deployments, statefulsets, daemonsets]
+  verbs: [list]
+- apiGroups: [batch]
+  resources: [cronjobs]
+  verbs: [list]
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [get]
+---
+# Source: fencedlock/templates/discovery.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fencedlock-discovery
+  labels:
+    app.kubernetes.io/name: fencedlock
+    app.kubernetes.io/instance: fencedlock
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fencedlock-discovery
+subjects:
+- kind: ServiceAccount
+  name: fencedlock
+  namespace: fencedlock
+---
+# Source: fencedlock/templates/discovery.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: fencedlock-discovery
+  labels:
+    app.kubernetes.io/name: fencedlock
+    app.kubernetes.io/instance: fencedlock
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    
+    resourceRules:
+    - apiGroups: [fencedlock.dev]
+      apiVersions: ["*"]
+      operations: [CREATE, DELETE]
+      resources: [fencedlocks]
+  validations:
+  - expression: >-
+      request.userInfo.username != 'system:serviceaccount:fencedlock:fencedlock' || !has((request.operation == 'DELETE' ? oldObject : object).spec.class)
+    message: the operator may create and delete only FencedLocks without a class
+    reason: Forbidden
+  # A restore from a backup creates them too.
+  - expression: >-
+      request.operation == 'DELETE' || has(object.spec.class) || request.userInfo.username == 'system:serviceaccount:fencedlock:fencedlock'
+      || authorizer.group('fencedlock.dev').resource('writeboundaries').namespace(request.namespace).check('acceptrisk').allowed()
+    message: "spec.class is required: choose CorrectnessCritical or EfficiencyOnly. Only the operator lists a lock without one"
+---
+# Source: fencedlock/templates/discovery.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: fencedlock-discovery
+  labels:
+    app.kubernetes.io/name: fencedlock
+    app.kubernetes.io/instance: fencedlock
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  policyName: fencedlock-discovery
+  validationActions: [Deny]

@@ -128,7 +128,7 @@ init_cronjob() {
   deploy_books
   mkdir "$work/books"
   as_books_admin 'fencedlock init cronjob/import -n books -o . --class CorrectnessCritical --purpose "Two would book twice."' < /dev/null || fail "init failed"
-  is "locks after init" "" "$(kubectl get fencedlocks -n books -o name)"
+  is "locks after init" "" "$(kubectl get fencedlocks -n books -o jsonpath='{.items[?(@.spec.class)].metadata.name}')"
   as_books_admin "$(printed_step 1 | sed "s/HOST:PORT.*/$database_address/")" || fail "database.sh failed"
   for number in 2 3; do as_books_admin "$(printed_step "$number")" || fail "step $number failed"; done
   reaches books writeboundary/import-db '{.status.conditions[?(@.type=="GuardInstalled")].status}' True

@@ -196,7 +196,7 @@ kubectl rollout status -n fencedlock deployment/fencedlock --timeout=180s > /dev
 helm uninstall fencedlock --namespace fencedlock --wait --timeout 180s > /dev/null
 kubectl wait -n fencedlock pod -l app.kubernetes.io/name=fencedlock --for=delete --timeout=180s > /dev/null || fail "an operator does not stop"
 is "operators" "" "$(operators)"
-is "locks" 6 "$(kubectl get fencedlocks -n demo -o name | wc -l)"
+is "locks" 6 "$(kubectl get fencedlocks -n demo -o jsonpath='{.items[*].spec.class}' | wc -w)"
 is "the epoch" 4 "$(lock '{.status.epoch}')"
 test_fleet_after_uninstall
 

@@ -438,6 +438,44 @@ tests:
   - alertname: FencedLockLeasesUnclassified
     eval_time: 25h
     exp_alerts: []
+- name: a deleted critical lock alerts unless it is soon declared again, and the alert ends with its problem
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="CriticalLockDeleted",lock_namespace="shop",lock="payouts.lease",class="Unclassified",label_team="books"}
+    values: 1x20 stale
+  - series: fencedlock_lock_problem{problem="CriticalLockDeleted",lock_namespace="shop",lock="moved.lease",class="Unclassified"}
+    values: 1x7 stale
+  alert_rule_test:
+  - alertname: FencedLockCriticalLockDeleted
+    eval_time: 11m
+    exp_alerts:
+    - exp_labels: {severity: warning, lock_namespace: shop, lock: payouts.lease, class: Unclassified, label_team: books}
+      exp_annotations:
+        summary: A critical lock was deleted while its workload runs
+        description: >-
+          Lock shop/payouts.lease has lost its critical declaration, and its workload still runs. See which: fencedlock status payouts.lease -n shop
+  - alertname: FencedLockCriticalLockDeleted
+    eval_time: 22m
+    exp_alerts: []
+- name: discovery alerts only if it keeps failing
+  interval: 1m
+  input_series:
+  - series: fencedlock_discovery_failures{pod="a"}
+    values: 1x10 0 2x20
+  - series: fencedlock_discovery_failures{pod="b"}
+    values: 0x32
+  alert_rule_test:
+  - alertname: FencedLockDiscoveryFailing
+    eval_time: 20m
+    exp_alerts: []
+  - alertname: FencedLockDiscoveryFailing
+    eval_time: 30m
+    exp_alerts:
+    - exp_labels: {severity: info}
+      exp_annotations:
+        summary: Not every undeclared lock is listed
+        description: >-
+          For 15 minutes, the operator has failed to list the undeclared locks of 2 namespaces. Its log names them and the cause.
 - name: fenced controllers alert once the last leading operator is gone
   interval: 1m
   input_series:

@@ -15,7 +15,7 @@ use fencedlock_client::{
 };
 use fencedlock_kubernetes::objects::ApiServers;
 use fencedlock_operator::{
-    Election, Metrics, Scope, Settings,
+    Discovery, Election, Metrics, Scope, Settings,
     uninstall::{OwnDeployment, run_until_uninstalled},
 };
 use fencedlock_registry::BuiltInBackends;
@@ -59,6 +59,14 @@ pub(super) struct Args {
     #[arg(long, env = "FENCEDLOCK_LOCK_LABELS", default_value = DEFAULT_TEAM_LABEL)]
     #[arg(value_delimiter = ',', value_name = "LABEL,...")]
     lock_labels: Vec<String>,
+    /// List each undeclared lock as a FencedLock without a class
+    #[arg(
+        long,
+        env = "FENCEDLOCK_DISCOVER",
+        default_value = "off",
+        value_name = "WHAT"
+    )]
+    discover: Discover,
     /// Enable leader election, with a Lease in this namespace. Without it, run only one replica
     #[arg(long, env = "FENCEDLOCK_ELECTION_NAMESPACE", value_name = "NAMESPACE")]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -81,6 +89,13 @@ pub(super) struct Args {
     /// Log format
     #[arg(long, env = "FENCEDLOCK_LOG_FORMAT", default_value = "text")]
     log_format: LogFormat,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum Discover {
+    Off,
+    Leases,
+    All,
 }
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
@@ -111,6 +126,11 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
             .clone()
             .map(|namespace| election(namespace, args.election_lease.clone()))
             .transpose()?,
+        discovery: match args.discover {
+            Discover::Off => Discovery::Off,
+            Discover::Leases => Discovery::Leases,
+            Discover::All => Discovery::All,
+        },
         ..Settings::default()
     };
 

@@ -62,7 +62,7 @@ pub fn auditor(lab: &Lab, cluster_wide: bool) -> std::path::PathBuf {
     })
 }
 
-fn audit(kubeconfig: &std::path::Path, args: &[&str]) -> Output {
+pub fn audit(kubeconfig: &std::path::Path, args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args(["audit", "--cluster"])
         .args(args)
@@ -71,7 +71,7 @@ fn audit(kubeconfig: &std::path::Path, args: &[&str]) -> Output {
         .unwrap()
 }
 
-fn json_of(output: &Output) -> Value {
+pub fn json_of(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&output.stderr)))
 }

@@ -16,7 +16,7 @@ use fencedlock_lab::{
     lease::acquired_at,
     service_account::{BOUNDARY, Fixture, LOCK},
 };
-use fencedlock_operator::{Election, Scope, Settings};
+use fencedlock_operator::{Discovery, Election, Scope, Settings};
 use fencedlock_test_servers::{
     mysql::{self as mysql_server, INSERT, NOT_OWNER, OK},
     postgres::{Db, sqlstate, text},
@@ -31,6 +31,7 @@ use tokio_postgres::Client;
 
 use crate::{
     audit::auditor,
+    discovery,
     postgres::{boundary, critical_lock},
     serving,
 };
@@ -452,6 +453,33 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
         lab.locks().get("a").await.unwrap().status.unwrap().verdict,
         Some(Verdict::Enforced)
     );
+    until_reported(&lab, &operator, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_row_of_a_deleted_lock_does_not_keep_its_guard_closed() {
+    let lab = Lab::new().await;
+    let db = Db::new().await;
+    lab.share_secret(&db).await;
+    lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+    let operator = discovery::start(&lab, Discovery::All, &[&lab.namespace]).await;
+    let [lock] = discovery::until_rows(&lab, ["a.lease"]).await;
+
+    let mut spec = opening(boundary(&db, "Enforce"));
+    spec["lockRef"]["name"] = json!(lock);
+    lab.declare_boundary("db", spec).await;
+    let patch = json!({"spec": critical_lock()}).to_string();
+    kubectl(
+        &lab,
+        &["patch", "fencedlock", &lock, "--type=merge", "-p", &patch],
+    );
+    until_enforced(&lab, &lock).await;
+    let unclaimed = db.session(&db.writer).await;
+    assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
+
+    kubectl(&lab, &["delete", "fencedlock", &lock]);
+    discovery::until_rows(&lab, ["a.lease"]).await;
+    until_result(&unclaimed, "ok").await;
     until_reported(&lab, &operator, 0).await;
 }
 

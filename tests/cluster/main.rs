@@ -30,6 +30,7 @@ mod crd;
 mod crd_versions;
 mod database_tools;
 mod declarations;
+mod discovery;
 mod drill;
 mod election;
 mod epochs;

@@ -193,6 +193,43 @@ fn only_named_targets_let_the_operator_create_any_config_map() {
 }
 
 #[test]
+fn the_operator_may_create_locks_only_together_with_the_policy_that_confines_it() {
+    for (values, mode) in [
+        (json!({}), "all"),
+        (json!({"namespaces": ["shop"]}), "all"),
+        (json!({"rbac": {"readPods": false}}), "leases"),
+        (json!({"discovery": {"enabled": false}}), "off"),
+        (json!({"admission": {"enabled": false}}), "off"),
+    ] {
+        let objects = objects("rows", &values);
+        let own = objects
+            .iter()
+            .filter(|object| object["metadata"]["name"] == "rows-discovery");
+        let text = json!(Vec::from_iter(own)).to_string();
+
+        let has = [
+            "\"ValidatingAdmissionPolicyBinding\"",
+            "[\"create\",\"delete\"]",
+            "cronjobs",
+        ]
+        .map(|part| text.contains(part));
+        assert_eq!(
+            has,
+            [mode != "off", mode != "off", mode == "all"],
+            "{values}"
+        );
+
+        let variables =
+            &of_kind(&objects, "Deployment")["spec"]["template"]["spec"]["containers"][0]["env"];
+        let expected = json!({"name": "FENCEDLOCK_DISCOVER", "value": mode});
+        assert!(
+            variables.as_array().unwrap().contains(&expected),
+            "{values}"
+        );
+    }
+}
+
+#[test]
 fn gke_gets_no_binding_to_all_authenticated_users() {
     // Helm 3.19 can remove the suffix before the chart sees it (helm#31423).
     let keeps_suffix = !helm(&["version", "--short"]).stdout.starts_with(b"v3.19.");

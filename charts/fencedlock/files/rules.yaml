@@ -149,6 +149,24 @@ groups:
       summary: Leases are used as locks but are not declared
       description: >-
         {{ printf "%.0f" $value }} Leases have no FencedLock. See which: fencedlock audit --cluster -A. Declare each one and decide its class, or suppress it with the annotation fencedlock.dev/suppress.unclassified-lease on the Lease.
+  - alert: FencedLockCriticalLockDeleted
+    expr: max by (lock_namespace, lock, class, label_team) (fencedlock_lock_problem{problem="CriticalLockDeleted"})
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: A critical lock was deleted while its workload runs
+      description: >-
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has lost its critical declaration, and its workload still runs. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
+  - alert: FencedLockDiscoveryFailing
+    expr: max(fencedlock_discovery_failures) > 0
+    for: 15m
+    labels:
+      severity: info
+    annotations:
+      summary: Not every undeclared lock is listed
+      description: >-
+        For 15 minutes, the operator has failed to list the undeclared locks of {{ printf "%.0f" $value }} namespaces. Its log names them and the cause.
   - alert: FencedLockOperatorFailing
     expr: >-
       sum by (kind, category) (max_over_time(fencedlock_objects_failing{category!="conflict"}[5m])) > 0

@@ -165,3 +165,11 @@ so the value must not fail. Keep the result short, because older API servers pro
 {{- define "fencedlock.lockLabels" -}}
 {{ hasKey .Values.metrics "lockLabels" | ternary .Values.metrics.lockLabels (list "team") | join "," }}
 {{- end }}
+
+{{/* What the operator discovers: off, leases or all. It gets the permissions only together with an admission policy. */}}
+{{- define "fencedlock.discover" -}}
+{{- if not (and .Values.admission.enabled (include "fencedlock.isEnabled" (list (.Values.discovery).enabled true))) }}off
+{{- else if include "fencedlock.isEnabled" (list .Values.rbac.readPods true) }}all
+{{- else }}leases
+{{- end -}}
+{{- end }}

@@ -254,7 +254,7 @@ spec:
       resources: [fencedlocks]
   matchConditions:
   - name: critical
-    expression: object.spec.class == 'CorrectnessCritical'
+    expression: object.spec.?class.orValue('') == 'CorrectnessCritical'
   validations:
   - expression: has(object.spec.purpose)
     message: "Applied. Advice: this lock is correctness-critical and spec.purpose does not say what two owners would corrupt"

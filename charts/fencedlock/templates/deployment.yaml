@@ -7,7 +7,7 @@ metadata:
     {{- include "fencedlock.labels" . | nindent 4 }}
   annotations:
     {{- $policies := list }}
-    {{- range $template := list "admission" "deletion-warnings" "downgrade-warning" "election-warning" "guard" "protection" "writers" }}
+    {{- range $template := list "admission" "deletion-warnings" "discovery" "downgrade-warning" "election-warning" "guard" "protection" "writers" }}
     {{- $manifests := include (printf "%s/%s.yaml" $.Template.BasePath $template) $ }}
     {{- range regexFindAll `(?m)^kind: Validating\w+\nmetadata:\n  name: \S+` $manifests -1 }}
     {{- $policies = append $policies (trimPrefix "kind: " . | replace "\nmetadata:\n  name: " "/" | replace `"` "") }}
@@ -86,6 +86,8 @@ spec:
           value: {{ hasKey .Values.metrics "maxLockSeries" | ternary .Values.metrics.maxLockSeries 1000 | int | quote }}
         - name: FENCEDLOCK_LOCK_LABELS
           value: {{ include "fencedlock.lockLabels" . | quote }}
+        - name: FENCEDLOCK_DISCOVER
+          value: {{ include "fencedlock.discover" . | quote }}
         - name: FENCEDLOCK_ELECTION_NAMESPACE
           value: {{ .Release.Namespace }}
         - name: FENCEDLOCK_ELECTION_LEASE

@@ -7,6 +7,9 @@ definitions:
   expression: "' requires a separate permission: acceptrisk writeboundaries.fencedlock.dev in namespace ' + request.namespace"
 - name: wasCritical
   expression: oldObject != null && oldObject.spec.?class.orValue('') == 'CorrectnessCritical'
+# The operator lists a deleted lock without a class, and records the one that it had.
+- name: isDeletedCritical
+  expression: oldObject.?status.?deletedLock.?class.orValue('') == 'CorrectnessCritical' && !has(oldObject.spec.class)
 - name: unlisted
   expression: oldObject.spec.?writeBoundaries.orValue([]).filter(name, !(name in object.spec.?writeBoundaries.orValue([]))).map(name, string(name))
 # A policy has no clock. But the API server notes the time of the request in the entry of whoever changes a field.
@@ -19,10 +22,10 @@ protect-locks:
   operations: [UPDATE]
   resources: [fencedlocks]
   applies: >-
-    ${wasCritical} && object.spec != oldObject.spec
+    (${wasCritical} || ${isDeletedCritical}) && object.spec != oldObject.spec
   validations:
   - expression: >-
-      object.spec.class == oldObject.spec.class || ${mayAcceptRisk}
+      object.spec.?class.orValue('') != 'EfficiencyOnly' || ${mayAcceptRisk}
     messageExpression: >-
       'changing the class of a critical lock' + ${permission}
     reason: Forbidden
@@ -63,7 +66,7 @@ require-boundary:
   operations: [CREATE, UPDATE]
   resources: [fencedlocks]
   applies: >-
-    object.spec.class == 'CorrectnessCritical' && !${wasCritical}
+    object.spec.?class.orValue('') == 'CorrectnessCritical' && !${wasCritical}
   validations:
   - expression: object.spec.?writeBoundaries.orValue([]).size() > 0
     message: "this cluster requires a boundary for a new critical lock: list one in spec.writeBoundaries. fencedlock init generates both"

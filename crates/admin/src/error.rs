@@ -24,6 +24,12 @@ pub enum AdminError {
         namespace = .0.namespace
     )]
     LockNotFound(LockName),
+    #[error(
+        "{0} has no class, and so no epochs. Give it one first: see fencedlock status {name} -n {namespace}",
+        name = .0.name,
+        namespace = .0.namespace
+    )]
+    LockUnclassified(LockName),
     #[error("the locks in namespace {namespace:?} cannot be listed: {error}")]
     LocksUnreadable {
         namespace: String,

@@ -78,7 +78,11 @@ impl fmt::Display for LockHandle {
 
 impl LockHandle {
     pub async fn get(&self) -> Result<FencedLock> {
-        get_lock(&self.client, &self.namespace, &self.name).await
+        let lock: FencedLock = get_lock(&self.client, &self.namespace, &self.name).await?;
+        if lock.spec.is_unclassified() {
+            return Err(AdminError::LockUnclassified(self.lock_name()));
+        }
+        Ok(lock)
     }
 
     fn locks(&self) -> Api<FencedLock> {

@@ -341,8 +341,19 @@ impl Lab {
         settings: Settings,
         backends: Arc<dyn Backends>,
     ) -> RunningOperator {
+        self.operator_with_metrics(client, settings, backends, Metrics::per_lock())
+    }
+
+    /// Like [`Self::operator_with_settings`], with other options for the metrics.
+    pub fn operator_with_metrics(
+        &self,
+        client: Client,
+        settings: Settings,
+        backends: Arc<dyn Backends>,
+        metrics: Metrics,
+    ) -> RunningOperator {
         let stop = CancellationToken::new();
-        let metrics = Arc::new(Metrics::per_lock());
+        let metrics = Arc::new(metrics);
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let admin = listener.local_addr().unwrap();
         let task = tokio::spawn(operator::run(

@@ -151,6 +151,7 @@ impl Collector for CacheCollector {
             self.metrics
                 .leases_expired(shard.caches.leases.take_expiry_count(Instant::now()));
             shard.caches.locks.summaries(|lock| counts.add_lock(lock));
+            shard.caches.rows.summaries(|row| counts.add_lock(row));
             shard
                 .caches
                 .boundaries

@@ -23,6 +23,9 @@ pub enum Error {
         /// The API server's message.
         why: String,
     },
+    /// The input is beyond one of the operator's own limits.
+    #[error("{0}")]
+    OverLimit(String),
     /// A failure that may be transient.
     #[error("{what}: {why}")]
     Unavailable {
@@ -60,7 +63,7 @@ impl Error {
         match self {
             Self::Conflict(_) => "conflict",
             Self::Forbidden(_) => "forbidden",
-            Self::Refused { .. } => "refused",
+            Self::Refused { .. } | Self::OverLimit(_) => "refused",
             Self::Unavailable { .. } => "unavailable",
             Self::TimedOut { .. } => "timeout",
             Self::Defect(_) => "defect",
@@ -71,7 +74,7 @@ impl Error {
     pub const fn is_retryable(&self) -> bool {
         !matches!(
             self,
-            Self::Forbidden(_) | Self::Refused { .. } | Self::Defect(_)
+            Self::Forbidden(_) | Self::Refused { .. } | Self::OverLimit(_) | Self::Defect(_)
         )
     }
 }

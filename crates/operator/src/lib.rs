@@ -10,6 +10,7 @@
 mod collector;
 pub mod crd_drift;
 pub mod decide;
+mod discovery;
 mod endpoints;
 mod error;
 mod facts;
@@ -40,4 +41,4 @@ pub use error::Error;
 pub use metrics::Metrics;
 pub use preflight::check;
 pub use run::{Stopped, run};
-pub use settings::{Election, Scope, Settings, replica_name};
+pub use settings::{Discovery, Election, Scope, Settings, replica_name};

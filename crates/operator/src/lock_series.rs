@@ -17,6 +17,7 @@ use super::{
     objects::{
         key::ObjectKey,
         protection::{Circumstances, ProblemLabel},
+        summary::LockSummary,
     },
     shard::Shard,
     shards::Shards,
@@ -29,9 +30,10 @@ pub(super) struct LockCollector {
     pub(super) metrics: Arc<Metrics>,
 }
 
-/// A lock that a series may name. The order of the fields puts critical locks first, and keeps the choice stable.
+/// A lock that a series may name. The order of the fields puts critical locks first and discovered ones last, and keeps the choice stable.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
+    is_row: bool,
     is_efficiency_only: bool,
     key: ObjectKey,
     /// The index of the lock's shard.
@@ -98,7 +100,7 @@ impl LockCollector {
 
         for (index, shard) in shards.iter().enumerate() {
             let of_boundaries = boundary_problems(shard, now);
-            shard.caches.locks.for_each(|key, lock| {
+            let mut add = |key: &ObjectKey, lock: &LockSummary, is_row| {
                 let circumstances = Circumstances {
                     valid_until: lock.valid_until,
                     of_boundaries: of_boundaries.get(key).map_or(&[], Vec::as_slice),
@@ -106,6 +108,7 @@ impl LockCollector {
                     instant,
                 };
                 let candidate = Candidate {
+                    is_row,
                     is_efficiency_only: lock.class == Some(LockClass::EfficiencyOnly),
                     key: key.clone(),
                     shard: index,
@@ -119,7 +122,13 @@ impl LockCollector {
                     }
                 }
                 found.locks.push(candidate);
-            });
+            };
+
+            shard
+                .caches
+                .locks
+                .for_each(|key, lock| add(key, lock, false));
+            shard.caches.rows.for_each(|key, row| add(key, row, true));
         }
 
         found
@@ -144,8 +153,13 @@ impl LockCollector {
             ("class".to_owned(), kind(class)),
         ];
 
-        if let Some(Candidate { key, shard, .. }) = lock {
-            labels.extend(chosen.of(key, || shards[*shard].caches.locks.labels(key)));
+        if let Some(Candidate {
+            key, shard, is_row, ..
+        }) = lock
+        {
+            let caches = &shards[*shard].caches;
+            let cache = if *is_row { &caches.rows } else { &caches.locks };
+            labels.extend(chosen.of(key, || cache.labels(key)));
         }
         labels
     }
@@ -234,6 +248,7 @@ mod tests {
 
     fn candidate(name: &str, class: LockClass) -> Candidate {
         Candidate {
+            is_row: class == LockClass::Unclassified,
             is_efficiency_only: class == LockClass::EfficiencyOnly,
             key: ObjectKey::new("n", name),
             shard: 0,

@@ -65,6 +65,7 @@ pub struct Metrics {
     probes: Family<[(&'static str, String); 3], Counter>,
     watch_events: Family<Labels<1>, Gauge>,
     reservations_used: Gauge<f64, AtomicU64>,
+    pub(super) discovery_failures: Gauge,
     /// The maximum number of series that name a lock.
     pub(super) max_lock_series: usize,
     /// The labels of a FencedLock that its series carry.
@@ -89,6 +90,7 @@ impl Default for Metrics {
             probes: Family::default(),
             watch_events: Family::default(),
             reservations_used: Gauge::default(),
+            discovery_failures: Gauge::default(),
             max_lock_series: 0,
             lock_labels: Arc::default(),
             per_lock: None,
@@ -203,6 +205,11 @@ impl Metrics {
             "Used fraction of the fullest ConfigMap in which this process reserves epochs; at 1 it has no \
              room for new locks",
             self.reservations_used.clone(),
+        );
+        registry.register(
+            "discovery_failures",
+            "Namespaces in which not every undeclared lock could be listed; a failed scan of all counts as one",
+            self.discovery_failures.clone(),
         );
     }
 

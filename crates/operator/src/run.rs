@@ -16,7 +16,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    endpoints, heartbeat, leadership,
+    discovery, endpoints, heartbeat, leadership,
     metrics::Metrics,
     reconcile::{self, unclassified},
     recorder::Recorder,
@@ -249,6 +249,7 @@ async fn run_shard(
     context.shards.add(&shard);
 
     let mut watches = spawn_watches(&shard);
+    watches.spawn(discovery::rounds::run(Arc::clone(&shard), context.shards));
 
     let concurrency = usize::from(shard.settings.concurrency.max(1));
     // Reconciles of a kind start only after its initial list is complete.

@@ -15,6 +15,16 @@ pub enum Scope {
     Namespaces(Vec<String>),
 }
 
+/// The undeclared locks that the operator lists as FencedLocks without a class.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Discovery {
+    Off,
+    /// Only Leases. This reads no pods, workloads or ConfigMaps.
+    Leases,
+    /// Leases, and the locks in workloads.
+    All,
+}
+
 /// This replica's name: `POD_NAME`, else `HOSTNAME`, else a fixed default.
 pub fn replica_name() -> String {
     std::env::var("POD_NAME")
@@ -58,6 +68,9 @@ pub struct Settings {
     pub watch_grace: Duration,
     /// The interval for reporting Leases without a FencedLock, and the grace period for a newly seen Lease.
     pub undeclared_round: Duration,
+    pub discovery: Discovery,
+    /// The interval at which the rows of undeclared locks are updated. Workloads are scanned less often.
+    pub discovery_round: Duration,
 }
 
 impl Default for Settings {
@@ -72,6 +85,8 @@ impl Default for Settings {
             election: None,
             watch_grace: Duration::from_secs(220),
             undeclared_round: Duration::from_mins(1),
+            discovery: Discovery::Off,
+            discovery_round: Duration::from_secs(30),
         }
     }
 }

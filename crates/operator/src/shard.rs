@@ -36,6 +36,7 @@ use super::{
         cache::Cache,
         cleanups::Cleanups,
         coverage::CoverageChecks,
+        discovery::DiscoveryState,
         failovers::Failovers,
         failures::{Failure, Failures},
         followed::{CachedPod, Followed},
@@ -98,7 +99,11 @@ pub(super) struct Shard {
 
 /// What the watches and reads have shown.
 pub(super) struct ShardCaches {
+    /// The declarations.
     pub(super) locks: Cache<FencedLock>,
+    /// The FencedLocks that discovery has created, until they get a class. No reconcile sees them.
+    pub(super) rows: Cache<FencedLock>,
+    pub(super) discovery: DiscoveryState,
     pub(super) boundaries: Cache<WriteBoundary>,
     pub(super) watches: Watches,
     pub(super) boundaries_by_lock: Groups,
@@ -176,6 +181,8 @@ impl Shard {
         Self {
             caches: ShardCaches {
                 locks: Cache::default(),
+                rows: Cache::default(),
+                discovery: DiscoveryState::default(),
                 boundaries: Cache::default(),
                 watches: Watches::default(),
                 boundaries_by_lock: Groups::default(),

@@ -37,8 +37,10 @@ use super::{
         trim::trimming,
     },
     reconcile::deletion,
+    settings::Discovery,
     shard::Shard,
     state::{
+        discovery::Deletion,
         followed::{CachedPod, Followed},
         watch_health::{WatchError, WatchState, wait_until_started},
     },
@@ -217,6 +219,12 @@ pub(super) async fn locks(shard: Arc<Shard>) {
 
 fn on_lock_event(shard: &Arc<Shard>, event: &Event<ParsedObject<FencedLock>>) {
     match event {
+        Event::Apply(row) if is_row(row) => cache_row(shard, row, false),
+        Event::InitApply(row) if is_row(row) => cache_row(shard, row, true),
+        Event::Delete(row) if is_row(row) => {
+            record_deletion(shard, row.object.as_ref().ok());
+            shard.caches.rows.remove(&key_of(row));
+        }
         Event::Apply(lock) => {
             let key = cache_lock(shard, lock, false);
             if lock.object.as_ref().is_ok_and(may_request_revocation) {
@@ -231,11 +239,21 @@ fn on_lock_event(shard: &Arc<Shard>, event: &Event<ParsedObject<FencedLock>>) {
         }
         Event::Delete(lock) => {
             deletion::lock_deleted(shard, &key_of(lock));
+            record_deletion(shard, lock.object.as_ref().ok());
             lock_deleted(shard, &key_of(lock));
         }
-        Event::Init => shard.caches.locks.start_relist(),
+        Event::Init => {
+            shard.caches.locks.start_relist();
+            shard.caches.rows.start_relist();
+        }
         Event::InitApply(lock) => drop(cache_lock(shard, lock, true)),
         Event::InitDone => {
+            for missing in shard.caches.locks.not_relisted() {
+                let lock = shard.caches.locks.object(&missing).and_then(Result::ok);
+                record_deletion(shard, lock.as_ref());
+            }
+
+            shard.caches.rows.finish_relist();
             shard
                 .caches
                 .locks
@@ -246,6 +264,29 @@ fn on_lock_event(shard: &Arc<Shard>, event: &Event<ParsedObject<FencedLock>>) {
                 .lock_queue
                 .push_all(&shard.caches.locks.keys(|_, _| true));
         }
+    }
+}
+
+fn is_row(lock: &ParsedObject<FencedLock>) -> bool {
+    lock.object
+        .as_ref()
+        .is_ok_and(|lock| lock.spec.is_unclassified())
+}
+
+fn cache_row(shard: &Shard, row: &ParsedObject<FencedLock>, from_relist: bool) {
+    let key = shard.caches.rows.put(row, from_relist);
+    // A relist, or a restore, can replace a declaration with a row of its name.
+    if shard.caches.locks.contains(&key) {
+        lock_deleted(shard, &key);
+    }
+}
+
+/// Tells discovery of a deleted FencedLock, whose lock may remain.
+fn record_deletion(shard: &Shard, lock: Option<&FencedLock>) {
+    if shard.settings.discovery != Discovery::Off
+        && let Some(deletion) = lock.and_then(|lock| Deletion::of(lock, Timestamp::now()))
+    {
+        shard.caches.discovery.record_deletion(deletion);
     }
 }
 
@@ -261,6 +302,8 @@ fn may_request_revocation(lock: &FencedLock) -> bool {
 /// Caches a lock from the watch and subscribes it to its Lease.
 fn cache_lock(shard: &Shard, lock: &ParsedObject<FencedLock>, from_relist: bool) -> ObjectKey {
     let key = shard.caches.locks.put(lock, from_relist);
+    shard.caches.rows.remove(&key);
+
     let lease = lock
         .object
         .as_ref()

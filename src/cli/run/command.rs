@@ -181,8 +181,15 @@ fn election_timing(args: &Args) -> Result<Timing, Failure> {
     .map_err(|error| Failure::Other(error.to_string()))
 }
 
-/// The name of the Lease that the lock declares. Fails if the lock has an external coordinator.
+/// The name of the Lease that the lock declares. Fails if the lock has an external coordinator, or no class.
 fn lease_name(declared: &LockView, args: &Args) -> Result<String, Failure> {
+    if declared.spec.class.is_none() {
+        return Err(Failure::Other(format!(
+            "FencedLock {name:?} has no class, so it gets no epoch. Give it one first: see fencedlock status {name}",
+            name = args.lock
+        )));
+    }
+
     declared.lease_name().map(str::to_owned).ok_or_else(|| {
         Failure::Other(format!(
             "FencedLock {:?} has an external coordinator, so there is no Lease to acquire, and nothing \

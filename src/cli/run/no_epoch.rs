@@ -35,7 +35,7 @@ pub(super) async fn check(client: &Client, lock: &Lock) -> Result<(), EpochRequi
         .get(&lock.name)
         .await
         .map_err(|error| EpochRequired::LockUnreadable(error.into()))?;
-    if declared.spec.class == OpenEnum::Known(LockClass::EfficiencyOnly) {
+    if declared.spec.class == Some(OpenEnum::Known(LockClass::EfficiencyOnly)) {
         return Ok(());
     }
 

@@ -53,6 +53,13 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
         }
     }
 
+    let recorded = status.problems.iter();
+    inherited.extend(
+        recorded
+            .filter(|problem| problem.reason == Reason::Unused)
+            .cloned(),
+    );
+
     let findings = problems::LockFindings::from_status(status);
     problems::of_lock(&details.lock, status, &findings, inherited)
 }
@@ -80,6 +87,7 @@ pub(super) fn with_own_checks(
     let mut problems: Vec<_> = outages(details).chain(list(details, status)).collect();
 
     if details.lease_expired.is_some()
+        && !details.lock.spec.is_unclassified()
         && problems
             .iter()
             .all(|problem| problem.reason != Reason::RenewalsStopped)
@@ -189,10 +197,16 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         .any(|problem| problem.reason == Reason::WritesWithoutClaim);
 
     match (status.verdict, status.fenced) {
+        _ if details.lock.spec.is_unclassified() => {
+            "It is unknown whether the data needs protection, because nobody has chosen this lock's class."
+        }
         (None, _) => {
             "It is unknown whether the data is protected, because no operator has evaluated this lock."
         }
-        (Some(Verdict::NotRequired), _) if details.lock.spec.class != LockClass::EfficiencyOnly => {
+        (Some(verdict @ (Verdict::NotRequired | Verdict::Unclassified)), _)
+            if verdict == Verdict::Unclassified
+                || details.lock.spec.class != LockClass::EfficiencyOnly =>
+        {
             "It is unknown whether the data is protected, because no operator has evaluated the lock's new class."
         }
         (Some(Verdict::NotRequired), _) => {

@@ -63,8 +63,12 @@ pub(super) fn render(
         printed.deduplicate(&problem.message);
     }
 
-    text.push_str(&overview(details, &status, team_label, since, now));
-    text.push_str(&boundaries(details, &status, &expired, now));
+    if details.lock.spec.is_unclassified() {
+        text.push_str(&discovered(details, &status, now));
+    } else {
+        text.push_str(&overview(details, &status, team_label, since, now));
+        text.push_str(&boundaries(details, &status, &expired, now));
+    }
     for boundary in &details.boundaries {
         text.push_str(&boundary_details(boundary, now));
     }
@@ -74,6 +78,31 @@ pub(super) fn render(
     let notes = details.notes.iter().filter(|note| !note.is_outage);
     for explanation in notes.map(|note| &note.text).chain(&details.list_errors) {
         let _ = writeln!(text, "\nNote: {}", printable(explanation));
+    }
+    text
+}
+
+/// The labelled lines of a lock without a class, which has no epoch, grant or boundary.
+fn discovered(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> String {
+    let lock = &details.lock;
+    let name = format!(
+        "{}/{}",
+        lock.namespace().unwrap_or_default(),
+        lock.name_any()
+    );
+    let since = status.verdict_since.as_ref().map(|time| time.0.to_string());
+
+    let mut text = String::new();
+    for (label, value) in [
+        ("Lock:", Some(name)),
+        ("Verdict:", Some(verdict(details, status, now))),
+        ("Since:", since),
+        ("Workload:", status.workload.clone()),
+        ("Coordinator:", Some(coordinator(details, now))),
+    ] {
+        if let Some(value) = value {
+            let _ = writeln!(text, "{label:<14}{}", printable(&value));
+        }
     }
     text
 }

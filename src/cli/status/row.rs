@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 
 use super::{gather::LockDetails, problems, render};
 
-/// The columns after NAME. The last five appear only with `-o wide`.
-pub(super) const COLUMNS: [&str; 14] = [
+/// The columns after NAME. The last six appear only with `-o wide`.
+pub(super) const COLUMNS: [&str; 15] = [
     "CLASS",
     "VERDICT",
     "FENCED",
@@ -29,6 +29,7 @@ pub(super) const COLUMNS: [&str; 14] = [
     "SINCE",
     "WAITS FOR",
     "VALID UNTIL",
+    "WORKLOAD",
     "MESSAGE",
 ];
 pub(super) const DEFAULT_COLUMNS: usize = 9;
@@ -89,7 +90,7 @@ impl Row {
             .unzip();
 
         let cells = vec![
-            Cell::Text(format!("{:?}", lock.spec.class)),
+            Cell::text((!lock.spec.is_unclassified()).then(|| format!("{:?}", lock.spec.class))),
             Cell::text(status.verdict.map(|verdict| format!("{verdict:?}"))),
             Cell::text(fenced::column(&status)),
             Cell::text(status.epoch),
@@ -102,6 +103,7 @@ impl Row {
             Cell::age(owner.map(|owner| owner.since.0)),
             Cell::text(owner.and_then(|owner| owner.waits_for.as_ref())),
             Cell::text(status.valid_until.as_ref().map(|time| time.0)),
+            Cell::text(status.workload.as_ref()),
             Cell::text(message),
         ];
 

@@ -122,6 +122,47 @@ async fn by_default_only_weakening_a_critical_lock_needs_acceptrisk() {
 }
 
 #[tokio::test]
+async fn the_row_of_a_deleted_critical_lock_is_no_way_to_downgrade_it() {
+    let team = Team::new().await;
+    for (name, class) in [
+        ("critical", "CorrectnessCritical"),
+        ("cache", "EfficiencyOnly"),
+    ] {
+        let spec = json!({"discovered": "Lease/a", "coordinator": {"lease": {"name": "a"}}});
+        team.lab.declare_spec(name, spec).await;
+
+        let status = json!({"status": {"deletedLock": {"name": "a", "class": class, "at": "2027-01-01T00:00:00Z"}}});
+        let patch = [
+            "patch",
+            "fl",
+            name,
+            "-n",
+            &team.lab.namespace,
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            &status.to_string(),
+        ];
+        team.lab.plane.kubectl(&patch, "");
+    }
+
+    let downgrade = json!({"class": "EfficiencyOnly"});
+    protect(&team, "enabled=true", "acceptrisk", || {
+        try_patch(&team, "editor", "fl/critical", &downgrade)
+    })
+    .await;
+
+    assert_allowed(try_patch(&team, "admin", "fl/critical", &downgrade));
+    assert_allowed(try_patch(&team, "editor", "fl/cache", &downgrade));
+    assert_allowed(try_patch(
+        &team,
+        "editor",
+        "fl/critical",
+        &json!({"class": "CorrectnessCritical"}),
+    ));
+}
+
+#[tokio::test]
 async fn protected_deletions_need_acceptrisk_until_the_namespace_is_deleted() {
     let team = team().await;
     protect(&team, "protectDeletions=true", "acceptrisk", || {

@@ -5,6 +5,7 @@ use std::path::Path;
 use fencedlock_testkit::{eventually, tools::CHART};
 
 use super::installation::{Installation, NAMESPACE, last_release_files};
+use crate::discovery;
 
 /// The commands that leave the lock's owner alone, each with a part of its output.
 const HARMLESS_COMMANDS: [(&str, &str); 7] = [
@@ -71,5 +72,29 @@ async fn the_last_releases_worker_and_commands_work_with_this_operator() {
             .await;
         let next = cluster.grant().await;
         assert!(next.epoch.get() > former.epoch.get() + margin, "{next:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the last release's binary: make test-compat"]
+async fn the_last_releases_worker_runs_beside_a_row() {
+    let older = &*last_release_files().join("fencedlock");
+    let newer = Path::new(env!("CARGO_BIN_EXE_fencedlock"));
+    let cluster = Installation::new("released-beside-rows", Path::new(CHART)).await;
+    cluster
+        .lab
+        .lease("undeclared")
+        .put(Some("web-0"), Some(0), None)
+        .await;
+
+    let _operator = cluster.operator(newer, "current").await;
+    discovery::until_rows(&cluster.lab, ["undeclared.lease"]).await;
+
+    let mut worker = cluster.worker(older);
+    cluster
+        .assert_served_by("current", &mut worker, [newer, newer])
+        .await;
+    for command in ["status", "status a", "drill a"] {
+        succeed(&cluster, older, command).await;
     }
 }

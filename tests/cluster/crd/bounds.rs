@@ -593,9 +593,10 @@ async fn an_absent_class_is_refused() {
     ] {
         let refusal = dry_run(&lab, LOCKS, &spec).await.unwrap_err();
         assert!(
-            refusal
-                .causes
-                .contains(&("spec.class".into(), "Required value".into())),
+            refusal.causes.contains(&(
+                "spec.class".into(),
+                "Required value: choose CorrectnessCritical or EfficiencyOnly".into()
+            )),
             "{refusal:#?}"
         );
     }

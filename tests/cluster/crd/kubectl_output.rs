@@ -131,6 +131,7 @@ async fn kubectl_shows_the_expected_columns() {
                 "FOR",
                 "VALID",
                 "UNTIL",
+                "WORKLOAD",
                 "MESSAGE"
             ]
         ]

@@ -175,6 +175,7 @@ pub fn scenarios() -> Vec<Scenario> {
         an_epoch_never_decreases(),
         an_epoch_does_not_jump(),
         a_first_epoch_is_small(),
+        a_class_is_never_removed(),
         lock_reference_is_immutable(),
         type_is_immutable(),
         transactions_precede_removal_of_tables("postgres", managed()),
@@ -437,6 +438,24 @@ fn a_first_epoch_is_small() -> Scenario {
         .accepts(&[no_jump()], "a first epoch of 2^40", epoch(STEP))
 }
 
+fn a_class_is_never_removed() -> Scenario {
+    let kept = rule(LOCKS, "spec", "cannot be removed");
+    let discovered = json!({"discovered": "Lease/a", "coordinator": {"lease": {"name": "a"}}});
+
+    Scenario::new(LOCKS, discovered)
+        .accepts(
+            &[kept],
+            "a purpose alone",
+            Write::Spec(json!({"purpose": "p"})),
+        )
+        .accepts(
+            &[kept],
+            "the first class",
+            Write::Spec(json!({"class": "EfficiencyOnly"})),
+        )
+        .refuses(&[kept], "no class", Write::Spec(json!({"class": null})))
+}
+
 fn lock_reference_is_immutable() -> Scenario {
     let immutable = &[rule(BOUNDARIES, "spec.lockRef", "immutable")];
     Scenario::new(BOUNDARIES, managed())
@@ -554,6 +573,11 @@ async fn boundary_lock_type_and_account_are_immutable() {
     lock_reference_is_immutable().run().await;
     type_is_immutable().run().await;
     account_name_is_immutable().run().await;
+}
+
+#[tokio::test]
+async fn a_discovered_lock_keeps_the_class_that_it_got() {
+    a_class_is_never_removed().run().await;
 }
 
 #[tokio::test]

@@ -15,8 +15,8 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockSpec, FencedLockStatus, GROUP, LockClass, Problem, VERSION, Verdict,
-        WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, named_lock,
+        FencedLock, FencedLockSpec, FencedLockStatus, GROUP, LockClass, Problem, Reason, VERSION,
+        Verdict, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, named_lock,
     },
     util::text::{is_dns_label, is_dns_subdomain, shorten},
 };
@@ -47,7 +47,7 @@ pub enum AuditItem {
     Boundary(Box<Declared<BoundaryObject>>),
     /// Evidence of a lock that may be undeclared.
     Fact(Box<InventoryFact>),
-    /// A finding for a document that is invalid.
+    /// A finding that needs no evaluation, such as that of an invalid document.
     Wrong(Box<LocatedFinding>),
 }
 
@@ -219,6 +219,7 @@ pub fn extract(
         "FencedLock" | "WriteBoundary" if id.name.is_empty() => {
             invalid("metadata.name: is required".into())
         }
+        "FencedLock" if is_unclassified(value) => deleted_critical_lock(value, id, place),
         "FencedLock" => Some(AuditItem::Lock(Box::new(
             parse_declaration::<FencedLock, _>(value, id, place, rules::lock::field_finding),
         ))),
@@ -235,6 +236,31 @@ pub fn extract(
             "kind: {other:?} is not a kind of {GROUP}; use FencedLock or WriteBoundary"
         )),
     }
+}
+
+/// Whether a FencedLock is the operator's entry for an undeclared lock. The audit finds that lock itself.
+fn is_unclassified(lock: &Value) -> bool {
+    // Only a stored object has a uid. A manifest needs a class.
+    lock["metadata"]["uid"].is_string()
+        && lock["spec"]["class"].is_null()
+        && FencedLockSpec::deserialize(&lock["spec"]).is_ok_and(|spec| spec.is_unclassified())
+}
+
+/// Repeats the operator's report of a deleted critical lock, which the audit cannot see.
+fn deleted_critical_lock(entry: &Value, id: ObjectId, place: &SourceLocation) -> Option<AuditItem> {
+    let problems = Vec::<Problem>::deserialize(&entry["status"]["problems"]).ok()?;
+    let problem = problems
+        .into_iter()
+        .find(|problem| problem.reason == Reason::CriticalLockDeleted)?;
+
+    Some(AuditItem::Wrong(Box::new(LocatedFinding {
+        object: id,
+        place: place.clone(),
+        finding: rule::CRITICAL_LOCK_GONE
+            .finds("", problem.message)
+            .at_most(Severity::Warning),
+        excused: None,
+    })))
 }
 
 /// Whether `kind` is FencedLock or WriteBoundary, ignoring case and accepting plurals.

@@ -34,6 +34,13 @@ pub struct Config {
     fencing_off: Vec<(String, bool)>,
 }
 
+impl Config {
+    /// The number of values and settings that are retained.
+    pub const fn entries(&self) -> usize {
+        self.values.len() + self.settings.len() + self.fencing_off.len()
+    }
+}
+
 /// The maximum length of a retained value: enough for a name, a number or a duration.
 const MAX_VALUE_LEN: usize = 63;
 /// A file that contains none of these keywords has no leader election settings.

@@ -10,7 +10,7 @@ use fencedlock_catalog::findings::object::ObjectId;
 use super::detected_lock::{DetectedLock, LockMechanism};
 
 /// A workload's namespace, lower-case kind and name.
-type WorkloadKey = (String, String, String);
+pub type WorkloadKey = (String, String, String);
 
 /// Index of the declared Leases and workloads.
 #[derive(Debug, Default)]
@@ -38,7 +38,7 @@ impl Declarations {
     }
 
     /// The workloads in the annotation of a lock in `namespace`.
-    pub(crate) fn workload_keys(
+    pub fn workload_keys(
         namespace: &str,
         workloads: Option<&str>,
     ) -> impl Iterator<Item = WorkloadKey> {
@@ -55,7 +55,7 @@ impl Declarations {
         })
     }
 
-    pub(crate) fn workload_key(
+    pub fn workload_key(
         ObjectId {
             kind,
             namespace,
@@ -81,7 +81,13 @@ impl Declarations {
         self.leases.contains(&(namespace.clone(), lease.to_owned()))
     }
 
-    pub(super) fn declares(&self, detected: &DetectedLock) -> bool {
+    /// Whether any FencedLock names this workload.
+    pub fn names(&self, workload: &WorkloadKey) -> bool {
+        self.workloads.contains_key(workload)
+    }
+
+    /// Whether a FencedLock declares a detected lock.
+    pub fn declares(&self, detected: &DetectedLock) -> bool {
         let on_lease = match &detected.form {
             LockMechanism::Election {
                 lease: Some(lease),

@@ -7,7 +7,7 @@ use fencedlock_catalog::findings::{
     object::{ObjectId, SourceLocation},
     suppress::Suppression,
 };
-use fencedlock_core::api::TokenKind;
+use fencedlock_core::api::{ExternalCoordinator, TokenKind};
 use fencedlock_source::GuardedDatabase;
 
 use super::singleton;
@@ -100,6 +100,42 @@ impl DetectedLock {
             self.suppressions.clone(),
             finding,
         )
+    }
+
+    /// The lock's coordinator, unless it is or would be a Lease. It has no name, which may be a setting's value.
+    pub fn external_coordinator(&self) -> Option<ExternalCoordinator> {
+        let (system, token) = match &self.form {
+            LockMechanism::Elsewhere { system, token, .. } => (system.as_str(), *token),
+            LockMechanism::Single(single @ singleton::Single::ReadWriteOncePod) => {
+                (single.name(), TokenKind::None)
+            }
+            _ => return None,
+        };
+
+        Some(ExternalCoordinator {
+            system: system.to_owned(),
+            token,
+            epochs: None,
+            key: None,
+        })
+    }
+
+    /// What shows the lock in its workload. It names settings, and has none of their values.
+    pub fn evidence(&self) -> String {
+        match &self.form {
+            LockMechanism::Elsewhere {
+                container,
+                system,
+                shown_by,
+                ..
+            } => {
+                format!(
+                    "{} uses {system} ({shown_by})",
+                    describe_container(container)
+                )
+            }
+            other => format!("it is a {other}"),
+        }
     }
 
     /// Returns the finding that reports this lock as undeclared.

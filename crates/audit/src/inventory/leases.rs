@@ -2,7 +2,7 @@
 
 use fencedlock_catalog::findings::{
     AuditFinding,
-    leases::LeaseUse,
+    leases::{self, LeaseUse},
     object::{ObjectId, SourceLocation, annotations},
     suppress::{self, Suppression},
 };
@@ -47,9 +47,9 @@ impl LeaseSummary {
         &self.id
     }
 
-    /// Returns the pod name in the holder identity, assuming client-go's `pod_suffix` convention.
+    /// Returns the pod name in the holder identity.
     pub fn pod(&self) -> &str {
-        self.usage.holder.split('_').next().unwrap_or_default()
+        leases::pod_name(&self.usage.holder)
     }
 
     /// Converts the Lease into a detected lock.

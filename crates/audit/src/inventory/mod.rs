@@ -17,8 +17,10 @@
 //! - `undeclared` groups workloads and the sites in source code into locks, which `traits` helps to describe.
 //! - `scaffold` generates a FencedLock for each undeclared lock.
 //! - `run_command` recognises `fencedlock run`, and `summary` describes a workload to `fencedlock init`.
+//! - `cluster_workload` applies the same rules to one workload at a time, for the operator.
 //! - `workers` relates locks to ServiceAccounts.
 
+mod cluster_workload;
 mod collect;
 mod concurrency;
 pub mod config;
@@ -49,9 +51,10 @@ mod volumes;
 mod workers;
 mod workload;
 
+pub use cluster_workload::ClusterWorkload;
 pub use collect::{Inventory, InventoryFact, InventoryResult};
 pub(super) use collect::{WorkloadCommand, extract_fact};
-pub use declarations::Declarations;
+pub use declarations::{Declarations, WorkloadKey};
 pub use detected_lock::{DetectedLock, LockMechanism, is_undeclared};
 pub(super) use permissions::AccountKey;
 pub(crate) use release::{Release, is_release};

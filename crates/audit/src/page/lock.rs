@@ -23,7 +23,7 @@ pub(super) const fn class_label(class: Option<LockClass>) -> &'static str {
     match class {
         Some(LockClass::CorrectnessCritical) => "Critical",
         Some(LockClass::EfficiencyOnly) => "Efficiency only",
-        None => "Unclassified",
+        None | Some(LockClass::Unclassified) => "Unclassified",
     }
 }
 

@@ -42,7 +42,10 @@ impl Protection {
 
         match (lock.judged.verdict, fenced) {
             (Verdict::NotRequired, _) => Self::NotNeeded,
-            (Verdict::Invalid | Verdict::Violated | Verdict::Unenforced, _) => Self::Unprotected,
+            (
+                Verdict::Unclassified | Verdict::Invalid | Verdict::Violated | Verdict::Unenforced,
+                _,
+            ) => Self::Unprotected,
             (Verdict::Unproven, _) if is_on_trial(lock) => Self::OnTrial,
             (Verdict::Enforced, None | Some(Fenced::Yes)) => Self::Protected,
             (Verdict::Enforced | Verdict::RiskAccepted, Some(Fenced::Yes | Fenced::Partly)) => {

@@ -13,7 +13,7 @@ use fencedlock_catalog::{
     systems::Risk,
 };
 use fencedlock_core::{
-    api::TokenKind,
+    api::{Reason, TokenKind},
     util::text::{and_more, plural},
 };
 use fencedlock_source::{DRILL_FIRST_ADVICE, Fenceable, ProjectClients};
@@ -39,8 +39,6 @@ pub(super) struct Listed<'a> {
     pub(super) is_harmless: bool,
 }
 
-const UNCLASSIFIED_LEASE: &str = "UnclassifiedLease";
-const UNCLASSIFIED_WORKLOAD: &str = "UnclassifiedWorkload";
 /// No FencedLock has this reason, because only source code shows such a lock.
 const NO_FENCE_NEEDED: &str = "NoFenceNeeded";
 
@@ -49,8 +47,8 @@ impl Listed<'_> {
     pub(super) fn reason(&self) -> &'static str {
         match self.lock.store() {
             _ if self.is_harmless => NO_FENCE_NEEDED,
-            Some("Lease") => UNCLASSIFIED_LEASE,
-            _ => UNCLASSIFIED_WORKLOAD,
+            Some("Lease") => Reason::UnclassifiedLease.as_str(),
+            _ => Reason::UnclassifiedWorkload.as_str(),
         }
     }
 }

@@ -56,7 +56,7 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     findings.extend(weak_contracts(lock));
 
     match lock.spec.class {
-        LockClass::CorrectnessCritical => {
+        LockClass::CorrectnessCritical | LockClass::Unclassified => {
             findings.extend(unordered_token_finding(lock));
             findings.extend(missing_fields(lock));
         }

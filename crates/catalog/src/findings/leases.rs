@@ -36,6 +36,11 @@ pub fn is_lock<'a>(
     !is_infrastructure && namespace != NODE_LEASES && owner_kind != Some("Node")
 }
 
+/// The pod name in a holder identity, assuming client-go's `pod_suffix` convention.
+pub fn pod_name(holder: &str) -> &str {
+    holder.split('_').next().unwrap_or_default()
+}
+
 impl LeaseUse {
     /// Parses a Lease. Returns `None` if it is not an application's lock.
     pub fn read(value: &Value, namespace: &str) -> Option<Self> {

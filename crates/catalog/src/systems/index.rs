@@ -309,7 +309,7 @@ impl SystemCatalog {
     }
 
     /// Returns the application that uses this Lease name by default, if any.
-    pub(crate) fn application_for_lease(&self, name: &str) -> Option<&str> {
+    pub fn application_for_lease(&self, name: &str) -> Option<&str> {
         let uses_name = |entry: &&CatalogEntry| {
             match &entry.kind {
                 EntryKind::Lock(lock) => lock.entry.lock == "Lease"

@@ -64,8 +64,8 @@ impl LockView {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LockSpecView {
-    /// The consequence of two concurrent owners.
-    pub class: OpenEnum<LockClass>,
+    /// The consequence of two concurrent owners. `None` if the operator has only discovered the lock.
+    pub class: Option<OpenEnum<LockClass>>,
     /// The names of the boundaries that must refuse a former owner.
     #[serde(default)]
     pub write_boundaries: Vec<String>,

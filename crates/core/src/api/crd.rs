@@ -132,6 +132,12 @@ pub const RULES: &[Rule] = &[
         message: "status.epoch must not jump by more than 2^40, except to spec.epochFloor + 1",
     },
     // --- FencedLock: the declaration
+    Rule {
+        plural: LOCKS,
+        at: "spec",
+        rule: "!has(oldSelf.class) || has(self.class)",
+        message: "class cannot be removed",
+    },
     not_blank(LOCKS, "spec.purpose"),
     Rule {
         plural: LOCKS,
@@ -756,6 +762,9 @@ fn complete<K: CustomResourceExt>(
     normalize_schema(schema);
 
     add_validation_rules(schema, plural)?;
+    if plural == LOCKS {
+        require_class(schema)?;
+    }
     add_list_types(schema, plural)?;
     mark_advanced_fields(schema, plural)?;
     complete_status(schema, plural)?;
@@ -787,6 +796,22 @@ fn add_validation_rules(schema: &mut Value, plural: &'static str) -> Result<(), 
         }
     }
 
+    Ok(())
+}
+
+/// Requires the class of every lock but a discovered one. The error is that of any other required field.
+fn require_class(schema: &mut Value) -> Result<(), CrdError> {
+    let rule = json!({
+        "rule": "has(self.class) || has(self.discovered)",
+        "fieldPath": ".class",
+        "reason": "FieldValueRequired",
+        "message": "choose CorrectnessCritical or EfficiencyOnly",
+    });
+
+    let spec = require(schema, LOCKS, "spec")?;
+    if let Some(Value::Array(rules)) = spec.get_mut("x-kubernetes-validations") {
+        rules.insert(0, rule);
+    }
     Ok(())
 }
 

@@ -2,7 +2,10 @@
 
 use std::fmt;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::{
+    apimachinery::pkg::apis::meta::v1::{Condition, Time},
+    jiff::Timestamp,
+};
 use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,13 +28,38 @@ use crate::util::schemas::{ConditionSchema, TimeSchema};
 
 /// The consequence of two concurrent owners. Required, so that no lock is efficiency-only by default.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 pub enum LockClass {
     /// Two owners corrupt data: every store that is written under the lock must refuse a former owner.
     CorrectnessCritical,
     /// Two owners waste work and nothing else.
     EfficiencyOnly,
+    /// No class was chosen. Only a lock that the operator has discovered can be stored without one.
+    #[default]
+    #[serde(skip)]
+    Unclassified,
+}
+
+impl LockClass {
+    #[expect(
+        clippy::trivially_copy_pass_by_ref,
+        reason = "serde passes a reference"
+    )]
+    fn is_unclassified(&self) -> bool {
+        *self == Self::Unclassified
+    }
 }
 
 /// How the application makes a repeated write under one epoch safe: `Transactional` (its own transactions),
@@ -146,6 +174,7 @@ pub enum TokenKind {
         json_path = ".status.validUntil",
         priority = 1
     ),
+    printcolumn(name = "Workload", type_ = "string", json_path = ".status.workload", priority = 1),
     printcolumn(
         name = "Message",
         type_ = "string",
@@ -156,7 +185,8 @@ pub enum TokenKind {
 #[serde(rename_all = "camelCase")]
 pub struct FencedLockSpec {
     /// `CorrectnessCritical` if two concurrent owners would corrupt data, or `EfficiencyOnly` if they would
-    /// only duplicate work.
+    /// only duplicate work. Required, except in a lock that the operator has discovered, and never removable.
+    #[serde(default, skip_serializing_if = "LockClass::is_unclassified")]
     pub class: LockClass,
     /// A sentence for the on-call engineer that describes the damage that two concurrent owners would do. None
     /// by default, which the audit reports for a critical lock.
@@ -192,6 +222,34 @@ pub struct FencedLockSpec {
     /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoke: Option<Revocation>,
+    /// Set by the operator when it lists an undeclared lock: the Lease or the workload that shows it, as `KIND/NAME`.
+    /// It has no effect once the lock has a class.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 320))]
+    pub discovered: Option<String>,
+}
+
+impl FencedLockSpec {
+    /// The spec of a lock that the operator has found in `object`.
+    pub fn discovered(object: &str, coordinator: Coordinator) -> Self {
+        Self {
+            class: LockClass::Unclassified,
+            purpose: None,
+            coordinator,
+            write_boundaries: Vec::new(),
+            contract: Contract::default(),
+            replay: None,
+            epoch_floor: EpochFloor::default(),
+            rollout: Rollout::default(),
+            revoke: None,
+            discovered: Some(object.to_owned()),
+        }
+    }
+
+    /// Whether this is the operator's entry for an undeclared lock. It declares nothing, and gets no epoch.
+    pub fn is_unclassified(&self) -> bool {
+        self.class == LockClass::Unclassified && self.discovered.is_some()
+    }
 }
 
 /// The mechanism that elects a lock's owner. Exactly one field is set.
@@ -206,6 +264,30 @@ pub struct Coordinator {
     /// use its own token. Set exactly one of `lease` and `external`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalCoordinator>,
+}
+
+impl Coordinator {
+    /// The Lease of this name, with the default settings.
+    pub fn of_lease(name: &str) -> Self {
+        let lease = LeaseCoordinator {
+            name: name.to_owned(),
+            identity: Identity::default(),
+            pod_namespace: None,
+        };
+        Self {
+            lease: Some(lease),
+            external: None,
+        }
+    }
+}
+
+impl From<ExternalCoordinator> for Coordinator {
+    fn from(external: ExternalCoordinator) -> Self {
+        Self {
+            lease: None,
+            external: Some(external),
+        }
+    }
 }
 
 /// A Lease as coordinator.
@@ -265,6 +347,8 @@ pub enum EpochSource {
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 pub enum Verdict {
+    /// The operator has discovered the lock, and nobody has chosen its class.
+    Unclassified,
     /// The declaration contradicts itself.
     Invalid,
     /// An efficiency-only lock needs no boundary.
@@ -389,6 +473,54 @@ pub struct FencedLockStatus {
     /// The owner that has stopped renewing its Lease. Set only while the condition `LeaseRenewed` is false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lapse: Option<Lapse>,
+    /// The time since which neither the lock's Lease nor any of its workloads exists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub unused_since: Option<Time>,
+    /// The workload of an `Unclassified` lock, as `KIND/NAME`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
+    pub workload: Option<String>,
+    /// The declaration that an `Unclassified` lock had, if the operator saw its deletion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted_lock: Option<DeletedLock>,
+}
+
+/// A FencedLock that was deleted while its lock remained.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DeletedLock {
+    /// Its name.
+    #[schemars(length(max = 253))]
+    pub name: String,
+    /// Its class.
+    pub class: LockClass,
+    /// The time at which the operator saw the deletion.
+    #[schemars(with = "TimeSchema")]
+    pub at: Time,
+    /// The name of its Lease.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub lease: Option<String>,
+    /// The system of its external coordinator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub system: Option<String>,
+    /// Its workloads, in the form of the annotation `fencedlock.dev/workloads`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub workloads: Option<String>,
+}
+
+impl DeletedLock {
+    /// The length to which `workloads` is shortened. It leaves room for the mark of that.
+    pub const MAX_WORKLOADS_CHARS: usize = 1_000;
+
+    /// Whether a critical lock was deleted within the last day. Only that is a problem, and so an alert.
+    pub fn is_recent_and_critical(&self, now: Timestamp) -> bool {
+        self.class == LockClass::CorrectnessCritical
+            && now.duration_since(self.at.0).as_hours() < 24
+    }
 }
 
 /// An owner that has stopped renewing its Lease.

@@ -42,7 +42,7 @@ pub use duration::{DurationError, ShortDuration};
 
 pub use external::{ExternalBoundary, IdempotencyKey, Ledger, ReceiverCheck};
 pub use fenced_lock::{
-    BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock,
+    BoundaryStatus, Coordinator, DeletedLock, EpochSource, ExternalCoordinator, Fenced, FencedLock,
     FencedLockSpec, FencedLockStatus, Identity, Lapse, LeaseCoordinator, LockClass, OwnerGrant,
     OwnerStatus, OwnerTerm, RECOVERED_FLOOR_ANNOTATION, Replay, Rollout, TokenKind, Verdict,
 };

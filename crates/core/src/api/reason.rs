@@ -31,6 +31,14 @@ pub enum Reason {
     LeaseShared,
     /// A required boundary is invalid.
     BoundaryInvalid,
+    /// No FencedLock with a class declares a Lease.
+    UnclassifiedLease,
+    /// No FencedLock with a class declares the lock of a workload.
+    UnclassifiedWorkload,
+    /// A critical lock's declaration was deleted while its workload runs.
+    CriticalLockDeleted,
+    /// Neither the lock's Lease nor any of its workloads has existed for a day.
+    Unused,
     /// The class needs no boundary.
     NotRequired,
     /// A required boundary is violated.

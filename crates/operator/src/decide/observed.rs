@@ -167,6 +167,8 @@ pub struct LockContext {
     pub boundary_problems: Vec<Problem>,
     /// The names of the lock's present and recorded boundaries that have `deletionPolicy: Open`.
     pub opened_on_deletion: BTreeSet<String>,
+    /// Whether discovery last found neither the lock's Lease nor a workload. `None` before it has looked.
+    pub is_unused: Option<bool>,
 }
 
 /// The source of a decision's inputs: the cache or the API server.

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use fencedlock_client::apiserver;
-use fencedlock_core::api::WriteBoundary;
+use fencedlock_core::api::{FencedLock, WriteBoundary};
 use fencedlock_store::StoreError;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
@@ -24,7 +24,9 @@ pub(crate) async fn live_objects(
         )
         .await?;
         let lock_name = &boundary.as_ref().unwrap_or(seen).spec.lock_ref.name;
-        let lock = get(Api::namespaced(client.clone(), &namespace), lock_name).await?;
+        let lock: Option<FencedLock> =
+            get(Api::namespaced(client.clone(), &namespace), lock_name).await?;
+        let lock = lock.filter(|lock| !lock.spec.is_unclassified());
         Ok::<_, kube::Error>(LiveObjects { boundary, lock })
     };
 

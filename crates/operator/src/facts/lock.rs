@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
-use fencedlock_core::api::{DeletionPolicy, FencedLock};
+use fencedlock_core::api::{DeletionPolicy, FencedLock, LockClass};
 use fencedlock_store::fence::owner;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, ResourceExt};
@@ -18,11 +18,12 @@ use crate::{
     decide::{Freshness, LockContext, LockSnapshot},
     error::{ApiRequest, Error},
     objects::key::{ObjectKey, key_of},
+    settings::Discovery,
     shard::Shard,
     state::schema_errors,
 };
 
-/// Reads the lock from the API server. Returns `None` if it was deleted.
+/// Reads the lock from the API server. Returns `None` if it was deleted, even if a row has its name now.
 pub(crate) async fn fresh_lock(
     shard: &Shard,
     key: &ObjectKey,
@@ -39,7 +40,9 @@ pub(crate) async fn fresh_lock(
         .get_opt(name)
         .await
     {
-        Ok(lock) => Ok(lock.map(Arc::new)),
+        Ok(lock) => Ok(lock
+            .filter(|lock| lock.spec.class != LockClass::Unclassified)
+            .map(Arc::new)),
         Err(error) => Err(request.classify(&error)),
     }
 }
@@ -119,6 +122,10 @@ pub(crate) fn context(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -
             .filter(|name| opens_on_deletion(shard, &key.sibling(name)))
             .cloned()
             .collect(),
+        is_unused: match shard.settings.discovery {
+            Discovery::Off => Some(false),
+            Discovery::Leases | Discovery::All => shard.caches.discovery.is_unused(key),
+        },
     }
 }
 

@@ -22,6 +22,8 @@ pub(crate) enum ProblemLabel {
     Violated,
     /// The lock is `Unprotected`, and this process has seen it fenced under a good verdict.
     ProtectionLost,
+    /// The lock's critical declaration was deleted lately, and its workload runs.
+    CriticalLockDeleted,
     /// The lock was `Violated` within the last hour, and no longer is.
     ViolationRepaired,
     StoreUnreachable,
@@ -44,9 +46,10 @@ pub(crate) enum ProblemLabel {
 
 impl ProblemLabel {
     /// Most urgent first. The last three can be a backlog, which must not use up the limit on series.
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Violated,
         Self::ProtectionLost,
+        Self::CriticalLockDeleted,
         Self::ViolationRepaired,
         Self::StoreUnreachable,
         Self::OwnerBlocked,
@@ -131,6 +134,7 @@ pub(crate) struct Protection {
     grant: Option<OwnerGrant>,
     is_unreachable: bool,
     is_locked_out: bool,
+    was_deleted: bool,
     was_protected: bool,
     violation_ended: Option<Instant>,
 }
@@ -145,7 +149,9 @@ impl Protection {
         };
 
         Self {
-            is_critical: lock.is_none_or(|lock| lock.spec.class == LockClass::CorrectnessCritical),
+            is_critical: lock.is_none_or(|lock| {
+                lock.spec.class != LockClass::EfficiencyOnly && !lock.spec.is_unclassified()
+            }),
             verdict,
             grant: status
                 .and_then(|status| status.owner.as_ref())
@@ -155,6 +161,9 @@ impl Protection {
             is_locked_out: problems
                 .iter()
                 .any(|problem| problem.reason == Reason::WritesWithoutClaim),
+            was_deleted: problems
+                .iter()
+                .any(|problem| problem.reason == Reason::CriticalLockDeleted),
             // An accepted risk alone protects nothing.
             was_protected: verdict >= Some(Verdict::RiskAccepted)
                 && status.and_then(|status| status.fenced) != Some(Fenced::No),
@@ -191,6 +200,7 @@ impl Protection {
             ProblemLabel::ViolationRepaired => self
                 .violation_ended
                 .is_some_and(|ended| facts.instant.duration_since(ended) < VIOLATION_MEMORY),
+            ProblemLabel::CriticalLockDeleted => self.was_deleted,
             ProblemLabel::StoreUnreachable => self.is_unreachable,
             ProblemLabel::OwnerBlocked => {
                 matches!(self.grant, Some(OwnerGrant::Blocked | OwnerGrant::Revoked))

@@ -3,6 +3,7 @@
 
 use std::{fmt::Debug, time::Instant};
 
+use fencedlock_audit::inventory::Declarations;
 use fencedlock_core::api::{
     BoundaryType, BoundaryVerdict, DeletionPolicy, Fenced, FencedLock, LockClass, OwnerGrant,
     Verdict, WriteBoundary,
@@ -10,6 +11,7 @@ use fencedlock_core::api::{
 };
 use fencedlock_core::epoch::Holder;
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 
 use super::{
     fingerprint::fingerprint,
@@ -36,10 +38,39 @@ pub(crate) struct LockSummary {
     pub(crate) grant: Option<OwnerGrant>,
     pub(crate) valid_until: Option<Timestamp>,
     pub(crate) protection: Protection,
+    /// Whether the coordinator is a Lease.
+    pub(crate) has_lease: bool,
+    /// Whether the status has `unusedSince`.
+    pub(crate) is_unused: bool,
+    pub(crate) named_workloads: Option<Box<NamedWorkloads>>,
     /// A 64-bit Bloom filter of the names in `spec.writeBoundaries`.
     boundary_filter: u64,
     /// The fingerprint of the grant's holder, if there is a grant.
     holder: Option<u64>,
+}
+
+/// The workloads in a lock's annotation, with the Lease or the lock service that it declares for them.
+#[derive(Debug)]
+pub(crate) struct NamedWorkloads {
+    pub(crate) workloads: Box<str>,
+    pub(crate) lease: Option<Box<str>>,
+    pub(crate) system: Option<Box<str>>,
+}
+
+impl NamedWorkloads {
+    fn of(lock: &FencedLock) -> Option<Box<Self>> {
+        let lease = lock.spec.coordinator.lease.as_ref();
+        let external = lock.spec.coordinator.external.as_ref();
+        Some(Box::new(Self {
+            workloads: lock
+                .annotations()
+                .get(Declarations::ANNOTATION)?
+                .as_str()
+                .into(),
+            lease: lease.map(|lease| lease.name.as_str().into()),
+            system: external.map(|external| external.system.as_str().into()),
+        }))
+    }
 }
 
 impl LockSummary {
@@ -81,6 +112,9 @@ impl Summarise for FencedLock {
                 .map(|owner| owner.grant),
             valid_until: status.and_then(|status| Some(status.valid_until.as_ref()?.0)),
             protection: Protection::new(lock, problems),
+            has_lease: lock.is_some_and(|lock| lock.spec.coordinator.lease.is_some()),
+            is_unused: status.is_some_and(|status| status.unused_since.is_some()),
+            named_workloads: lock.and_then(NamedWorkloads::of),
             holder: status
                 .and_then(|status| status.grant.as_ref())
                 .map(|grant| fingerprint(&grant.holder)),

@@ -7,6 +7,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use fencedlock_audit::inventory::Declarations;
 use fencedlock_core::api::{
     DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, RECOVERED_FLOOR_ANNOTATION, SHUT_OUT_ANNOTATION,
 };
@@ -21,7 +22,8 @@ use serde_json::value::{RawValue, to_raw_value};
 /// kubectl, Helm and Argo CD add.
 const MAX_WHOLE_BYTES: usize = 2_048;
 /// The annotations that decisions read. Any other is missing from a large object.
-const READ_ANNOTATIONS: [&str; 5] = [
+const READ_ANNOTATIONS: [&str; 6] = [
+    Declarations::ANNOTATION,
     COUNTS_RESET_ANNOTATION,
     DRILL_ANNOTATION,
     FORGET_STANDBY_ANNOTATION,
@@ -30,6 +32,8 @@ const READ_ANNOTATIONS: [&str; 5] = [
 ];
 /// The characters that are kept of each. Only the reason for a shut-out has a meaning beyond the first hundred.
 const MAX_ANNOTATION_CHARS: usize = 1_024;
+/// The same for a lock's workloads. It has room for about a hundred.
+const MAX_WORKLOADS_CHARS: usize = 4_096;
 /// The annotation that marks trimmed metadata. No stored object has it, because the name is invalid.
 const TRIMMED: &str = "(trimmed)";
 const METADATA: &[u8] = b"metadata";
@@ -197,7 +201,12 @@ fn trimmed_annotations(json: &str) -> Option<Box<RawValue>> {
         .filter(|(name, _)| READ_ANNOTATIONS.contains(name))
     {
         let text: String = serde_json::from_str(value.get()).ok()?;
-        own.insert(name, text.chars().take(MAX_ANNOTATION_CHARS).collect());
+        let limit = if name == Declarations::ANNOTATION {
+            MAX_WORKLOADS_CHARS
+        } else {
+            MAX_ANNOTATION_CHARS
+        };
+        own.insert(name, text.chars().take(limit).collect());
     }
 
     to_raw_value(&own).ok()

@@ -8,7 +8,7 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        Fenced, FencedLock, Problem, Reason, Verdict,
+        Fenced, FencedLock, LockClass, Problem, Reason, Verdict,
         conditions::{find, lock as on_lock},
     },
     epoch::{
@@ -36,7 +36,7 @@ use crate::{
     facts,
     facts::lock::fresh_lock,
     metrics::ReconcileKind,
-    objects::{key::ObjectKey, parsed::Malformed},
+    objects::key::ObjectKey,
     queue::RequeueAfter,
     settings::{POLL_INTERVAL, wait_until},
     shard::Shard,
@@ -57,8 +57,12 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
 
     let attempt = async {
         match found {
+            // Only an edited CRD admits that.
+            Ok(lock) if lock.spec.class == LockClass::Unclassified => {
+                malformed(shard, key, "spec.class is not set").await
+            }
             Ok(lock) => reconcile_lock(shard, key, Arc::new(lock)).await,
-            Err(invalid) => malformed(shard, key, &invalid).await,
+            Err(invalid) => malformed(shard, key, &invalid.error).await,
         }
     };
 
@@ -421,11 +425,7 @@ fn has_unwatched_pod(shard: &Shard, observed: &LockSnapshot) -> bool {
 }
 
 /// Reports the error of a malformed lock in its status. Leaves its epoch and grant unchanged.
-async fn malformed(
-    shard: &Shard,
-    key: &ObjectKey,
-    invalid: &Malformed,
-) -> Result<RequeueAfter, Error> {
+async fn malformed(shard: &Shard, key: &ObjectKey, error: &str) -> Result<RequeueAfter, Error> {
     let Some(object) = status::get_raw::<FencedLock>(&shard.client, key).await? else {
         return Ok(None);
     };
@@ -433,7 +433,7 @@ async fn malformed(
     let errors = schema::check("FencedLock", &object.data);
     let message = errors
         .first()
-        .map_or_else(|| invalid.error.clone(), ToString::to_string);
+        .map_or_else(|| error.to_owned(), ToString::to_string);
 
     let generation = object.metadata.generation;
     let before = object

@@ -178,6 +178,13 @@ impl<K: Summarise> Cache<K> {
         }
     }
 
+    /// The keys of the objects that the current relist has not returned.
+    pub(crate) fn not_relisted(&self) -> Vec<ObjectKey> {
+        let inner = self.inner.lock();
+        let missing = inner.objects.iter().filter(|(_, entry)| !entry.listed);
+        missing.map(|(key, _)| key.clone()).collect()
+    }
+
     /// Completes a relist. Removes the objects that it did not include, and returns their keys.
     pub(crate) fn finish_relist(&self) -> Vec<ObjectKey> {
         let gone = self

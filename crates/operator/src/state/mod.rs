@@ -6,6 +6,7 @@ pub(crate) mod cache;
 pub(crate) mod cleanups;
 pub(crate) mod compressed;
 pub(crate) mod coverage;
+pub(crate) mod discovery;
 pub(crate) mod failovers;
 pub(crate) mod failures;
 pub(crate) mod followed;

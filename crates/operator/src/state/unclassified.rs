@@ -1,5 +1,5 @@
 //! Leases used as locks that no FencedLock declares. Each gets one Event, at most ten a minute; the metric is
-//! computed on scrape. No object is made for them.
+//! computed on scrape. `discovery` lists them as rows.
 //!
 //! [`Unclassified`] stores the Leases from the watch, and `reconcile::unclassified` writes the Events.
 //! [`fencedlock_catalog::findings::leases`] decides which Leases are locks.
@@ -83,6 +83,21 @@ impl Unclassified {
             .iter()
             .filter(|(key, seen)| seen.is_unsuppressed(now) && !is_declared(key))
             .count()
+    }
+
+    /// Whether an application's Lease exists, declared or not.
+    pub(crate) fn exists(&self, key: &ObjectKey) -> bool {
+        self.0.lock().contains_key(key)
+    }
+
+    /// The Leases without a FencedLock. A suppression silences their finding, and does not hide them.
+    pub(crate) fn undeclared(&self, is_declared: impl Fn(&ObjectKey) -> bool) -> Vec<ObjectKey> {
+        let candidates = self.0.lock();
+        candidates
+            .keys()
+            .filter(|key| !is_declared(key))
+            .cloned()
+            .collect()
     }
 
     /// The next Leases to report: unreported, and first seen before `before`. The grace period lets a user

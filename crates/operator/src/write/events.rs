@@ -249,9 +249,10 @@ impl EventPublisher {
         draft: &EventDraft,
     ) -> kube::Result<()> {
         let namespace = object.namespace().unwrap_or_default();
-        let uid = object.uid().unwrap_or_default();
+        // An object that could not be created has no uid.
+        let id = object.uid().unwrap_or_else(|| object.name_any());
         let mut event = self.event(&namespace, &object.object_ref(&()), draft);
-        event.metadata.name = Some(format!("{}.{}", draft.reason.to_ascii_lowercase(), uid));
+        event.metadata.name = Some(format!("{}.{id}", draft.reason.to_ascii_lowercase()));
         event.metadata.generate_name = None;
 
         match Api::<Event>::namespaced(self.client.clone(), &namespace)

@@ -155,7 +155,7 @@ fn split_expected_errors<T>(
         Err(error @ (Error::Unavailable { .. } | Error::TimedOut { .. })) => {
             Ok(Err(ReservationError::Unavailable(error.to_string())))
         }
-        Err(error @ (Error::Conflict(_) | Error::Defect(_))) => Err(error),
+        Err(error @ (Error::Conflict(_) | Error::OverLimit(_) | Error::Defect(_))) => Err(error),
     }
 }
 

@@ -64,6 +64,7 @@ pub(super) fn urgency(problem: &Problem) -> Priority {
         | Reason::LoginShared
         | Reason::RiskAcceptanceExpiresSoon
         | Reason::NothingMatched
+        | Reason::Unused
         | Reason::OutcomesUnknown
         | Reason::SentMoreThanOnce
         | Reason::LedgerNotFenced

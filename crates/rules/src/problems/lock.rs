@@ -23,7 +23,7 @@ const MIN_RANDOM_SUFFIX: usize = 8;
 const RECREATES: &str = "An applied boundary is deleted and created again, so you need the permissions to create it. \
                          If its lock was deleted rather than mistyped, the guard then refuses that lock's workers.";
 
-/// Lists a lock's problems, most urgent first. `inherited` are those of its boundaries. A verdict that does not
+/// Lists a lock's problems, most urgent first. `inherited` are those of its boundaries, and `Unused`. A verdict that does not
 /// meet the class always has one.
 pub fn of_lock(
     lock: &FencedLock,
@@ -46,12 +46,19 @@ pub fn of_lock(
         ));
     }
 
+    if verdict == Verdict::Unclassified {
+        // Only discovery knows the evidence. It is out of date once the lock has a class.
+        let recorded = status.problems.iter().cloned();
+        problems.extend(recorded.filter(|_| lock.spec.is_unclassified()));
+        return problems;
+    }
+
     if verdict == Verdict::NotRequired {
         // The lock needs no guard, but one that it has can still lock an application out, or expose its data.
         problems.extend(inherited.into_iter().filter(|problem| {
             matches!(
                 problem.reason(),
-                Some(Reason::WritesWithoutClaim | Reason::LoginShared)
+                Some(Reason::WritesWithoutClaim | Reason::LoginShared | Reason::Unused)
             )
         }));
     } else {

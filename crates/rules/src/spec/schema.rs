@@ -42,7 +42,14 @@ static SCHEMAS: LazyLock<HashMap<String, SpecSchema>> = LazyLock::new(|| {
             .map(serde_json::to_value)
         {
             // Skip the object-level rules, which concern the status.
-            let spec = schema["properties"]["spec"].clone();
+            let mut spec = schema["properties"]["spec"].clone();
+            // Only the operator's own entries lack a class, and nothing checks those.
+            if let Some(required) = spec["required"].as_array_mut()
+                && kind == "FencedLock"
+            {
+                required.insert(0, "class".into());
+            }
+
             let mut rules = kube_cel::compile_schema(&spec);
             let patterns = CompiledPatterns::extract_from(&mut rules);
             schemas.insert(

@@ -20,6 +20,7 @@ use super::{
     progress::{obsolete_activations, plan_activations},
     reads::{RequiredRead, required_read},
     status::next_status,
+    unused,
 };
 use crate::decide::{
     activations::{fences_to_raise, next_restart_drain_end},
@@ -104,6 +105,7 @@ pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
             stalls_at,
             assessment.ownership.until,
             drained_at,
+            unused::reported_at(&status, observed.now),
         ]
         .into_iter()
         .flatten()

@@ -7,6 +7,7 @@ mod epochs;
 mod progress;
 mod reads;
 mod status;
+mod unused;
 
 pub use decision::{LockDecision, decide};
 pub use reads::RequiredRead;

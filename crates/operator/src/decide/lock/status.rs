@@ -23,6 +23,7 @@ use super::{
     assessment::{Assessment, borrow_cause},
     epochs::EpochPlan,
     progress::ActivationPlan,
+    unused,
 };
 use crate::decide::{
     enrolment,
@@ -85,6 +86,9 @@ pub(super) fn next_status(
             .filter(|_| is_false(&conditions, on_lock::LEASE_RENEWED))
             .and_then(health::lapse),
         conditions,
+        unused_since: unused::since(before, &observed.lease, context.is_unused, observed.now),
+        workload: None,
+        deleted_lock: None,
         // These describe the fields above.
         terms: Vec::new(),
         holder_name: None,
@@ -98,7 +102,8 @@ pub(super) fn next_status(
     status.holder_name = problems::holder_name(&observed.lock, &status).map(str::to_owned);
 
     let findings = LockFindings::new(&facts, fencing, &assessment.health);
-    let inherited = context.boundary_problems.clone();
+    let mut inherited = context.boundary_problems.clone();
+    inherited.extend(unused::problem(&status, observed.now));
     let problems = problems::of_lock(&observed.lock, &status, &findings, inherited);
     status.problems = dated(problems::bounded(problems, LOCK_BOUNDS), observed.now);
 
