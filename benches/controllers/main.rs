@@ -1,6 +1,6 @@
 //! Benchmarks `type: ServiceAccount` on a real API server with 100 enrolled accounts: the time until a new
 //! leader can write, and the latency that the guard adds. Run by `make bench VARIANT=controllers`. The argument `rbac`
-//! measures the operator's memory beside many Roles instead.
+//! measures the operator's memory beside many Roles instead, and `workloads` that beside many Deployments.
 
 #![allow(
     missing_docs,
@@ -13,6 +13,7 @@
 )]
 
 mod rbac;
+mod workloads;
 
 use std::{
     sync::Arc,
@@ -52,6 +53,10 @@ async fn main() {
     let mut results = Results::default();
     if std::env::args().any(|argument| argument == "rbac") {
         rbac::measure(&mut results).await;
+        return results.write();
+    }
+    if std::env::args().any(|argument| argument == "workloads") {
+        workloads::measure(&mut results).await;
         return results.write();
     }
 

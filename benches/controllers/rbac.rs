@@ -82,7 +82,7 @@ async fn create_team(admin: &Requester, number: usize) {
     }
 }
 
-async fn create(admin: &Requester, path: &str, object: Value) {
+pub async fn create(admin: &Requester, path: &str, object: Value) {
     let reply = admin.send("POST", path, JSON, &object).await;
     assert_eq!(reply.status, 201, "{}", reply.message);
 }

@@ -60,6 +60,7 @@ for name in "$@"; do
       build_tools
       bench controllers
       bench controllers rbac
+      bench controllers workloads
       ;;
     audit)
       hack/setup/deps.sh bench.audit
@@ -70,7 +71,7 @@ for name in "$@"; do
       build_tools
       build_peer
       FENCEDLOCK_BENCH_TINY=1 "$cargo" test --locked --workspace --no-fail-fast --bench '*'
-      FENCEDLOCK_BENCH_TINY=1 "$cargo" test --locked --workspace --bench controllers -- rbac
+      for part in rbac workloads; do FENCEDLOCK_BENCH_TINY=1 "$cargo" test --locked --workspace --bench controllers -- "$part"; done
       ;;
     *) echo "bench: there is no benchmark $name: see make help" >&2 && exit 2 ;;
   esac
