@@ -63,7 +63,7 @@ deps: ## install the system packages that the tests need; without root, print th
 	@hack/setup/deps.sh
 
 demo: ## audit the examples, then fence stalled workers on a real control plane; KEEP=1 leaves it running
-	@hack/demo/first.sh
+	@hack/demo/build.sh
 	@hack/demo/stories.sh
 
 check: ## run formatting, clippy, the unit tests and one part's server tests: PART=postgres; without PART, list the parts

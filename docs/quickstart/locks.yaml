@@ -1,19 +1,10 @@
-# Step 2 of the quickstart: two locks, and what it would mean if two workers held one at once.
-apiVersion: v1
-kind: Namespace
-metadata: {name: quickstart}
----
+# Step 2 of the quickstart: the lock of the CronJob, and what it would mean if two workers held it at once.
 apiVersion: fencedlock.dev/v1alpha1
 kind: FencedLock
-metadata: {name: cache, namespace: quickstart}
-spec:
-  class: EfficiencyOnly
-  purpose: Two workers would rebuild the same cache twice.
-  coordinator: {lease: {name: cache}}
----
-apiVersion: fencedlock.dev/v1alpha1
-kind: FencedLock
-metadata: {name: report, namespace: quickstart}
+metadata:
+  name: report
+  namespace: quickstart
+  annotations: {fencedlock.dev/workloads: CronJob/report}
 spec:
   class: CorrectnessCritical
   purpose: A late worker would overwrite a newer report.

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 tools=$(hack/setup/build-tools.sh --only=helm) && eval "$tools"
 case ${1:-rights} in
-  rights) options=(--show-only templates/serviceaccount.yaml --show-only templates/rbac.yaml --set guard.named=true) ;;
+  rights) options=(--show-only templates/serviceaccount.yaml --show-only templates/rbac.yaml --show-only templates/discovery.yaml --set guard.named=true) ;;
   writers) options=(--show-only templates/writers.yaml --set 'guard.writers[0].serviceAccount=demo/web-controller,guard.writers[0].lock=demo/web-controller') ;;
   *) echo "usage: render.sh [rights|writers]" >&2; exit 1 ;;
 esac

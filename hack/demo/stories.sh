@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# The demo's stories: a real control plane and a real PostgreSQL server, the operator under the chart's ServiceAccount, the examples, and two
+# The demo's stories: a real control plane and a real PostgreSQL server, the operator under the chart's ServiceAccount, the locks that it finds, the examples, and two
 # workers that take and lose a lock; then a Redis lock per key on a shared table, and a drill before and after fencing; then two
 # replicas of a controller whose ServiceAccount is fenced. Ends by itself; KEEP=1 leaves it up until Ctrl-C.
-# Started by `make demo`, after first.sh has built everything.
+# Started by `make demo`, after build.sh has built everything.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=hack/lib.sh
@@ -16,6 +16,7 @@ data=$(mktemp -d "${TMPDIR:-/tmp}/fencedlock-demo.XXXXXX")
 chmod 755 "$data"
 pids=()
 database=''
+classification='{"spec": {"class": "CorrectnessCritical", "purpose": "A seller would be paid twice."}}'
 
 # shellcheck disable=SC2329  # called by the trap
 finish() {
@@ -49,9 +50,9 @@ start() {
   pids+=("$!")
 }
 
-# Waits for a lock: `await LOCK JSONPATH VALUE`.
+# Waits for a lock: `await LOCK JSONPATH VALUE [FLAG…]`.
 await() {
-  kubectl wait "fencedlock/$1" --for="jsonpath=$2=$3" --timeout=180s > /dev/null || {
+  kubectl wait "fencedlock/$1" --for="jsonpath=$2=$3" --timeout=180s "${@:4}" > /dev/null || {
     echo "demo: $1 did not reach $2=$3; the operator's log ends with:" >&2
     tail -n 20 "$work/operator.log" >&2
     exit 1
@@ -91,24 +92,43 @@ until_logged() {
 # shellcheck source=hack/demo/controlplane.sh
 . hack/demo/controlplane.sh
 
-step "Start a local control plane: etcd and kube-apiserver"
+step "Start a local control plane with three applications, and the operator with the chart's permissions"
 export KUBECONFIG=$work/admin KUBECACHEDIR=$work/cache
 start_control_plane
 apiserver=${pids[-1]}
-note "$("$FENCEDLOCK_TOOLS/kube-apiserver" --version) is ready"
-
-step "Install the CRDs, and the chart's ServiceAccount and RBAC"
-kubectl apply -f crds > /dev/null
+kubectl apply -f crds -f hack/demo/applications.yaml > /dev/null
 kubectl wait --for=condition=Established --timeout=180s -f crds > /dev/null
 kubectl create namespace fencedlock > /dev/null
 kubectl create namespace demo > /dev/null
 kubectl config set-context --current --namespace=demo > /dev/null
 # The operator runs beside the control plane, not in a pod, so that no Deployment is needed.
 kubectl apply -f hack/demo/rights.yaml > /dev/null
-
-step "Start the operator, with only that ServiceAccount's permissions"
 bound fencedlock fencedlock operator
-start "$work/operator.log" env KUBECONFIG="$work/operator" "$binary" operator
+start "$work/operator.log" env KUBECONFIG="$work/operator" "$binary" operator --discover=all
+
+began=$SECONDS
+until [ "$(kubectl get fencedlocks -n shop -o jsonpath='{.items[*].status.verdict}' | wc -w)" = 3 ]; do
+  [ $((SECONDS - began)) -lt 180 ] || { echo "demo: the operator did not list three locks; its log ends with:" >&2; tail -n 20 "$work/operator.log" >&2; exit 1; }
+  sleep 0.2
+done
+show get fencedlocks -n shop
+note ""
+note "Nobody has declared these locks: the operator has found them. A worker can stall, lose its lock, and resume after another"
+note "worker has taken over. Then both write. What would that do?"
+
+step "One patch answers that for a lock"
+row=$(kubectl get fencedlocks -n shop -o jsonpath='{.items[0].metadata.name}')
+printf '\n$ kubectl patch fencedlock %s -n shop --type=merge -p %s\n' "$row" "'$classification'"
+kubectl patch fencedlock "$row" -n shop --type=merge -p "$classification" > /dev/null
+await "$row" '{.status.verdict}' Unenforced --namespace=shop
+show get fencedlocks -n shop
+
+step "Locks can also be declared in Git, and audited without a cluster: six jobs in examples/"
+printf '\n$ fencedlock audit examples/*.yaml\n'
+"$binary" audit examples/*.yaml || true
+note ""
+note "Three jobs have errors: a former owner can still corrupt their data, or send the same mail twice. Each error ends with"
+note "the fix. The guard of ledger-import only counts stale writes so far."
 
 step "Apply the examples: six locks and their write boundaries"
 kubectl apply -f examples | sed 's/^/  /'

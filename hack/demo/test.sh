@@ -25,8 +25,7 @@ done
 for file in hack/demo/*.yaml; do
   [ "$(grep -c '^kind: WriteBoundary' "$file")" = "$(grep -c '^  deletionPolicy:' "$file")" ] || fail "a boundary in $file sets no deletionPolicy"
 done
-hack/demo/first.sh > "$tmp/out0" 2>&1 || fail "the demo's first part failed"
-grep -Eq 'report-writer +CorrectnessCritical +Unenforced' "$tmp/out0" || fail "the demo did not begin with its verdicts"
+hack/demo/build.sh > "$tmp/out0" 2>&1 || fail "the demo's build failed"
 
 # The demo mostly waits, so the complete run overlaps with the interrupted ones.
 mkdir -m 755 "$tmp/complete"
@@ -69,7 +68,9 @@ interrupted 2 'takes the lock' true
 KEEP=1 interrupted 3 'export KUBECONFIG=' kept
 
 wait "$complete" || fail "the demo failed"
-for row in 'cache-rebuild +EfficiencyOnly +NotRequired' 'card-charges +CorrectnessCritical +RiskAccepted' \
+grep -m 1 -A 1 '^NAME ' "$tmp/out1" | grep -Eq '^payouts.cronjob-\w+ +Unclassified' || fail "the demo did not begin with the locks that it found"
+for row in 'payouts.cronjob-\w+ +CorrectnessCritical +Unenforced' '^error\[critical-lock-without-boundary\]' \
+  'cache-rebuild +EfficiencyOnly +NotRequired' 'card-charges +CorrectnessCritical +RiskAccepted' \
   'ledger-import +CorrectnessCritical +Unproven +No +Observing' '1\. SecretForbidden at write boundary ledger-db' \
   '^kubectl create rolebinding .*--serviceaccount=fencedlock:fencedlock' 'ledger-db +ledger-import +Postgres +Enforce +Proven' \
   'ledger-import +CorrectnessCritical +Enforced +Yes +1 +[0-9]+s' 'statement 7 \| worker-b' \

@@ -4,8 +4,8 @@
 
 # usage: quickstart_blocks LANGUAGE
 quickstart_blocks() { awk -v start="\`\`\`$1" '/^```/ { is_wanted = $0 == start; next } is_wanted' docs/quickstart.md; }
-# Removes what differs between runs: ages, the widths of columns, and the random suffix of a worker's name. A line … stands for omitted ones.
-comparable() { sed -E '/^…$/d; s/\b([0-9]+[ms])+\b/AGE/g; s/(worker-[ab])_[^ ]+/\1/g; s/ +/ /g; s/ $//'; }
+# Removes what differs between runs: ages, the widths of columns, and the random suffixes of names. A line … stands for omitted ones.
+comparable() { sed -E '/^…$/d; s/\b([0-9]+[ms])+\b/AGE/g; s/(worker-[ab])_[^ ]+/\1/g; s/([.](lease|cronjob))-\w+/\1/; s/ +/ /g; s/ $//'; }
 
 test_quickstart() {
   local missing
