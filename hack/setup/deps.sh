@@ -63,6 +63,7 @@ missing_packages() {
   require jq "$release" has jq
   require ruby "$release" has gem
   require git "$release|upgrade|detection|clients|$cluster|install" has git
+  require patch "$cluster" has patch
   require shellcheck "$lint" has shellcheck
   require prometheus 'alerts|routine' has_promtool
   require patroni routine has patroni

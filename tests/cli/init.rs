@@ -659,3 +659,134 @@ fn a_missing_place_or_an_unsuitable_lock_is_refused_with_the_next_step() {
     }
     assert!(!project.path("fencedlock-shop").exists());
 }
+
+/// A project whose two locks are declared by `audit --scaffold`, as `bill` and `mail`, with this class.
+fn classified(class: &str) -> Project {
+    let project = project(&[("a.py", PYTHON), ("b.py", &PYTHON.replace("bill", "mail"))]);
+    let scaffold = String::from_utf8(project.run(&["--scaffold"]).stdout).unwrap();
+    project.write(
+        "locks.yaml",
+        &scaffold.replace("class: \"\"", &format!("class: {class}")),
+    );
+    project
+}
+
+fn extended(project: &Project) -> Value {
+    serde_saphyr::from_str(
+        &fs::read_to_string(project.path("fencedlock-shop/extended-lock.txt")).unwrap(),
+    )
+    .unwrap()
+}
+
+const UNCLASSIFIED: &str = "--writer-role shop --accepted-by shop-team";
+
+#[test]
+fn the_declaration_of_a_source_lock_is_extended() {
+    for (class, flags, namespace) in [
+        ("CorrectnessCritical", UNCLASSIFIED, "default"),
+        ("CorrectnessCritical", UNCLASSIFIED, "elsewhere"),
+        ("\"\"", CRITICAL, "default"),
+    ] {
+        let project = classified(class);
+        project.replace("locks.yaml", "default", namespace);
+
+        let generated = init(&project, "b.py:2", flags).unwrap();
+
+        let [boundary] = &generated.documents[..] else {
+            panic!("{generated:?}")
+        };
+        assert_eq!(
+            boundary["metadata"],
+            json!({"name": "mail-db", "namespace": namespace})
+        );
+        assert!(
+            generated
+                .instructions
+                .contains(&format!("hold(\"{namespace}/mail\"")),
+            "{generated:?}"
+        );
+        assert!(
+            generated.instructions.contains("locks.yaml lock.diff\n"),
+            "{generated:?}"
+        );
+
+        let lock = extended(&project);
+        assert_eq!(
+            lock["metadata"]["annotations"],
+            json!({"fencedlock.dev/sources": "Redis:mail:{}", "fencedlock.dev/workloads": "default/Deployment/shop"})
+        );
+        assert_eq!(lock["spec"]["class"], "CorrectnessCritical");
+        assert_eq!(
+            lock["spec"]["coordinator"]["external"]["epochs"],
+            "Database"
+        );
+        assert!(
+            !project
+                .audit(&[])
+                .problems()
+                .concat()
+                .contains("declared-twice")
+        );
+    }
+}
+
+#[test]
+fn a_second_lock_of_an_application_is_not_taken_for_the_first() {
+    let project = project(&[("a.py", PYTHON), ("b.py", &PYTHON.replace("bill", "mail"))]);
+    init(&project, "a.py:2", CRITICAL).unwrap();
+    fs::rename(project.path("fencedlock-shop"), project.path("first")).unwrap();
+
+    let again = init(&project, "a.py:2", CRITICAL).unwrap_err();
+    assert!(
+        again.contains("already has WriteBoundary default/shop-db at "),
+        "{again}"
+    );
+    let same_name = init(&project, "b.py:2", CRITICAL).unwrap_err();
+    assert!(same_name.contains("already exists"), "{same_name}");
+
+    let second = init(&project, "b.py:2", &format!("{CRITICAL} --lock mail")).unwrap();
+    assert_eq!(second.documents[0]["kind"], "FencedLock");
+}
+
+#[test]
+fn a_declared_source_lock_gets_no_second_declaration() {
+    let critical = "CorrectnessCritical";
+    let renamed = format!("{CRITICAL} --lock other");
+    for (class, edit, flags, expected) in [
+        (
+            "EfficiencyOnly",
+            None,
+            UNCLASSIFIED,
+            "is EfficiencyOnly, so it needs no fence",
+        ),
+        ("EfficiencyOnly", None, CRITICAL, "init changes no class"),
+        (
+            "\"\"",
+            None,
+            UNCLASSIFIED,
+            "FencedLock default/bill has no class",
+        ),
+        (critical, None, &renamed, "would be a second declaration"),
+        (
+            critical,
+            Some(("Redis:mail", "Redis:bill")),
+            UNCLASSIFIED,
+            "--lock is required. Several declarations fit",
+        ),
+        (
+            critical,
+            Some(("# purpose:", "writeBoundaries: [db]")),
+            UNCLASSIFIED,
+            "which is not in the input",
+        ),
+    ] {
+        let project = classified(class);
+        if let Some((old, new)) = edit {
+            project.replace("locks.yaml", old, new);
+        }
+
+        let error = init(&project, "a.py:2", flags).unwrap_err();
+
+        assert!(error.contains(expected), "{expected}: {error}");
+    }
+}

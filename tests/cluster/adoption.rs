@@ -29,11 +29,11 @@ use crate::{
 };
 
 const JOB: &str = "shop/management/commands/bill.py";
-const JOB_WITH_LOCK: &str =
+pub const JOB_WITH_LOCK: &str =
     "import psycopg\nimport redis\nwith redis.Redis().lock('bill'):\n    pass\n";
 
 /// A server whose only application has the role `shop`, which owns the database `shop`.
-async fn shop_server(name: &str) -> Server {
+pub async fn shop_server(name: &str) -> Server {
     let server = Server::start(name, &[]);
     let root = connect(&server.url("postgres", "postgres")).await;
     root.batch_execute("create role shop login password 'shop'")
@@ -247,7 +247,7 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
 }
 
 /// A lock that excludes nobody, so that only the fence does.
-struct Expired;
+pub struct Expired;
 
 impl Lock for Expired {
     async fn acquire(&mut self) -> Result<bool, LockError> {

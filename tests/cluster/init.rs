@@ -235,6 +235,36 @@ impl<'a> Shell<'a> {
     }
 }
 
+/// Applies the generated Helm values. This control plane has the chart's objects, but no Helm release to upgrade.
+pub fn enrol(lab: &Lab, shell: &Shell<'_>) {
+    let namespace = &lab.namespace;
+    let values = shell.path("helm-values.yaml");
+    let release = [
+        "template",
+        "fencedlock",
+        CHART,
+        "-n",
+        namespace,
+        "--show-only",
+        "templates/writers.yaml",
+    ];
+    let settings = [
+        "--set",
+        &format!("namespaces={{{namespace}}}"),
+        "--values",
+        values.to_str().unwrap(),
+    ];
+    let rendered = String::from_utf8(helm(&[&release[..], &settings].concat()).stdout).unwrap();
+    assert!(
+        rendered.contains(&format!("service-account: {namespace}/{ACCOUNT}")),
+        "an enrolment was lost"
+    );
+    lab.plane.kubectl(
+        &["apply", "--server-side", "--validate=false", "-f", "-"],
+        &rendered,
+    );
+}
+
 /// The manifest has no election flags: the Lease is found through the pod that holds it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
@@ -293,44 +323,19 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
             .is_empty()
     );
     guide.assert_shows(&shell.steps::<4>());
-    let [enrol, apply, status, enforce] = shell.steps();
+    let [upgrade, apply, status, enforce] = shell.steps();
     shell.assert_clean("manifests");
 
     let _operator = fixture.operator(Duration::ZERO).await;
     shell.run(&apply);
     assert!(fixture.write(&leader).await);
-    shell.assert_fails(&init, "already declares Lease");
+    shell.assert_fails(&init, "already has WriteBoundary");
     shell.until_output(&status, "NotEnrolled").await;
-    // This control plane has the chart's objects, but no Helm release to upgrade.
     assert!(
-        enrol.ends_with("--reuse-values --values helm-values.yaml"),
-        "{enrol}"
+        upgrade.ends_with("--reuse-values --values helm-values.yaml"),
+        "{upgrade}"
     );
-    let values = shell.path("helm-values.yaml");
-    let release = [
-        "template",
-        "fencedlock",
-        CHART,
-        "-n",
-        namespace,
-        "--show-only",
-        "templates/writers.yaml",
-    ];
-    let settings = [
-        "--set",
-        &format!("namespaces={{{namespace}}}"),
-        "--values",
-        values.to_str().unwrap(),
-    ];
-    let rendered = String::from_utf8(helm(&[&release[..], &settings].concat()).stdout).unwrap();
-    assert!(
-        rendered.contains(&format!("service-account: {namespace}/{ACCOUNT}")),
-        "an enrolment was lost"
-    );
-    lab.plane.kubectl(
-        &["apply", "--server-side", "--validate=false", "-f", "-"],
-        &rendered,
-    );
+    enrol(lab, &shell);
 
     shell
         .until_output(

@@ -39,6 +39,7 @@ mod failover;
 mod faults;
 mod guard;
 mod init;
+mod init_extend;
 mod installation;
 mod job_guide;
 mod keys;

@@ -11,9 +11,12 @@ use fencedlock_store::catalogue::{Catalogue, Role};
 use super::{
     choices::{Choices, DatabaseType},
     database::{self, Boundary},
+    declaration::Declaration,
     error::{Flag, InitError},
     exceptions,
+    extend::Apply,
     facts::WorkloadFacts,
+    find::{Wanted, find},
     framework::Framework,
     lock::PlannedLock,
     migrated,
@@ -32,15 +35,9 @@ pub(crate) fn plan(
     catalogue: Option<&Catalogue>,
     choices: &Choices,
 ) -> Result<GeneratedFiles, InitError> {
-    refuse_without_guard(source, choices)?;
-    let lock =
-        PlannedLock::new(choices, &facts.id.namespace, &facts.id.name, None)?.taken_in(source);
+    let lock = plan_lock(facts, source, choices)?;
     let name = lock.name;
-
     let mut output = GeneratedFiles::default();
-    output.notes.extend(source.declared_by.iter().map(|other| {
-        format!("{other} in the project's files already declares this lock: replace it with the new one.")
-    }));
 
     // Such a guard is named after the boundary `NAME-db`, and its application has the holds already.
     let is_migrated = migrated::has_guard(catalogue, lock.namespace, name);
@@ -49,13 +46,12 @@ pub(crate) fn plan(
         output.notes.extend(migrated::other_locks_note(catalogue));
     }
 
-    let apply = format!("{} apply --filename manifests", choices.kubectl());
     if !lock.is_critical() {
         output
             .notes
             .push("An EfficiencyOnly lock needs no fence, so the code stays as it is.".to_owned());
-        lock.declare(facts, &[], &mut output)?;
-        output.step("Apply the manifest.", apply);
+        let apply = lock.declare(facts, &[], choices, &mut output)?;
+        apply.add_steps("Apply the manifest.", &mut output);
         return Ok(output);
     }
 
@@ -70,9 +66,15 @@ pub(crate) fn plan(
     require_risk_acceptance(&proposal, catalogue, choices)?;
 
     let (mode, why_this_mode) = first_mode(&proposal, catalogue, choices);
-    let own_name = format!("{name}-fencedlock");
+    // A migration's guard determines its boundary's name.
+    let stem = if is_migrated {
+        name.to_owned()
+    } else {
+        lock.stem(facts, choices.database_type.boundary_type())
+    };
+    let own_name = format!("{stem}-fencedlock");
     let boundary = Boundary {
-        name: &format!("{name}-db"),
+        name: &format!("{stem}-db"),
         secret: choices.secret.as_deref().unwrap_or(&own_name),
         mode,
         is_scheduled: facts.is_scheduled(),
@@ -100,16 +102,45 @@ pub(crate) fn plan(
     );
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
 
-    lock.declare(facts, &lines, &mut output)?;
+    let apply = lock.declare(facts, &lines, choices, &mut output)?;
     if is_migrated {
         migrated::add_hand_over(&lock, boundary.name, choices, &mut output);
     } else {
-        output.advice = first_advice(source);
+        output.advice.extend(first_advice(source));
         add_changes(source, framework, &lock, choices, &mut output);
     }
 
-    add_steps(&lock, &boundary, &apply, is_migrated, choices, &mut output);
+    add_steps(&lock, &boundary, apply, is_migrated, choices, &mut output);
     Ok(output)
+}
+
+/// Finds the lock's declaration. Fails if it needs no new boundary, or can get none.
+fn plan_lock<'a>(
+    facts: &'a WorkloadFacts,
+    source: &'a SourceLock,
+    choices: &'a Choices,
+) -> Result<PlannedLock<'a>, InitError> {
+    let found = find(facts, choices, Wanted::Source(source))?;
+    refuse_without_guard(
+        source,
+        found
+            .declaration
+            .and_then(Declaration::class)
+            .or(choices.class),
+    )?;
+
+    let lock = PlannedLock::new(choices, found, None)?.taken_in(source);
+    lock.require_need_of_fence(choices)?;
+
+    let store = choices.database_type.boundary_type();
+    match lock
+        .boundaries(facts)
+        .into_iter()
+        .find(|boundary| boundary.has_type(store))
+    {
+        Some(boundary) => Err(lock.already_fenced(boundary, choices)),
+        None => Ok(lock),
+    }
 }
 
 /// What to try before the fence.
@@ -121,28 +152,27 @@ fn first_advice(source: &SourceLock) -> Vec<String> {
     alternative.into_iter().chain([drill]).collect()
 }
 
-/// Adds the steps from applying the manifests, with the command `apply`, to mode Enforce.
+/// Adds the steps from applying the manifests to mode Enforce.
 fn add_steps(
     lock: &PlannedLock<'_>,
     boundary: &Boundary<'_>,
-    apply: &str,
+    apply: Apply,
     is_migrated: bool,
     choices: &Choices,
     output: &mut GeneratedFiles,
 ) {
     let namespace = lock.namespace;
-    output.step(
-        if is_migrated {
-            "Apply the manifests, and wait until the operator has adopted the guard."
-        } else {
-            "Apply the manifests, and wait for the guard: without it, every hold fails."
-        },
-        format!(
-            "{apply} && {} wait writeboundary/{} --namespace {namespace} --for condition=GuardInstalled --timeout 5m",
-            choices.kubectl(),
-            boundary.name
-        ),
+    let description = if is_migrated {
+        "Apply the manifests, and wait until the operator has adopted the guard."
+    } else {
+        "Apply the manifests, and wait for the guard: without it, every hold fails."
+    };
+    let wait = format!(
+        "{} wait writeboundary/{} --namespace {namespace} --for condition=GuardInstalled --timeout 5m",
+        choices.kubectl(),
+        boundary.name
     );
+    apply.and_then(wait).add_steps(description, output);
 
     if is_migrated {
         output.step(
@@ -161,9 +191,9 @@ fn add_steps(
 }
 
 /// Fails if the code writes to a store that has no guard, unless its lock needs no fence.
-fn refuse_without_guard(source: &SourceLock, choices: &Choices) -> Result<(), InitError> {
+fn refuse_without_guard(source: &SourceLock, class: Option<LockClass>) -> Result<(), InitError> {
     if !matches!(source.fenceable, Fenceable::NoGuard(_))
-        || choices.class == Some(LockClass::EfficiencyOnly)
+        || class == Some(LockClass::EfficiencyOnly)
     {
         return Ok(());
     }

@@ -14,6 +14,8 @@ pub(crate) struct Controller<'a> {
     pub(crate) lock_namespace: &'a str,
     pub(crate) lock: &'a str,
     pub(crate) lease: Option<&'a str>,
+    /// Whether the lock has a boundary of type External already.
+    pub(crate) has_external: bool,
 }
 
 /// The declarations that fence a controller.
@@ -66,6 +68,7 @@ impl Controller<'_> {
             lock_namespace,
             lock,
             lease,
+            has_external,
         } = *self;
 
         let controllers = catalog().controllers(images, lease);
@@ -74,7 +77,7 @@ impl Controller<'_> {
             .any(|controller| controller.describe_effects().is_some());
         let rejoins = controllers.iter().any(|controller| controller.rejoins);
         let name = format!("{lock}-api");
-        let external = has_effects.then(|| format!("{lock}-external"));
+        let external = (has_effects && !has_external).then(|| format!("{lock}-external"));
 
         let mut yaml = Vec::new();
         if pod_namespace != lock_namespace {
@@ -212,6 +215,7 @@ spec:
             lock_namespace: "shop",
             lock: "web",
             lease: Some("web"),
+            has_external: false,
         };
         LOCK.to_owned() + &controller.boundaries().yaml.join("\n")
     }

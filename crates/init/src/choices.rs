@@ -204,6 +204,7 @@ impl Choices {
         match flag {
             Flag::Class => self.class = Some(parse_class(text)?),
             Flag::Purpose => self.purpose = value,
+            Flag::Lock => self.lock = value,
             Flag::Lease => self.lease = Some(text.parse()?),
             Flag::Container => self.container = value,
             Flag::Entrypoint => self.entrypoint = value,

@@ -5,11 +5,15 @@ use fencedlock_core::api::{BoundaryType, GuardMode, LockClass, SqlTables, WriteB
 use fencedlock_store::catalogue::Catalogue;
 
 use super::{
-    choices::Choices,
+    choices::{Choices, DatabaseType},
     database::{self, Boundary},
+    declaration::{Declaration, ExistingBoundary},
     error::InitError,
+    extend::Apply,
     facts::WorkloadFacts,
-    lock::{PlannedLock, add_apply_step},
+    find::{Wanted, find},
+    lock::{PlannedLock, add_apply_steps},
+    migrated,
     output::GeneratedFiles,
     patch, rbac, redis,
     tables::{Proposal, propose},
@@ -23,28 +27,119 @@ pub(crate) fn plan(
     catalogue: Option<&Catalogue>,
     choices: &Choices,
 ) -> Result<GeneratedFiles, InitError> {
-    let id = &facts.id;
-    let existing = existing_lock(facts, choices)?;
-    let needs_patch = existing.is_none();
-    if needs_patch {
+    let running = existing_lock(facts, choices)?;
+    let found = find(facts, choices, Wanted::Command(running))?;
+    migrated::refuse_without_source(catalogue, found.namespace, found.name)?;
+    if running.is_none() {
         refuse_several_pods(facts, choices)?;
     }
 
-    if let Some(lock) = PlannedLock::declared(facts, choices).filter(|_| needs_patch) {
-        return join(facts, &lock, choices);
+    let lock = PlannedLock::new(choices, found, None)?;
+    let Some(declaration) = lock.declaration else {
+        return fence(facts, &lock, catalogue, choices);
+    };
+    if facts.elects_on(declaration) && running.is_none() {
+        return Err(InitError::Invalid(format!(
+            "{} elects a leader on the Lease of {}, so fencedlock run would compete with it: omit --wrap, or pass \
+             --lock with a new name",
+            facts.id, declaration.id
+        )));
     }
-    let lock = PlannedLock::new(choices, &id.namespace, existing.unwrap_or(&id.name), None)?;
-    // The suffix avoids a clash with the workload's existing RBAC objects and Secrets, which often have the
-    // lock's name.
-    let own_name = format!("{}-fencedlock", lock.name);
+    if declaration.lease().is_none() || running.is_some() {
+        lock.require_need_of_fence(choices)?;
+    }
+
+    let store = named_store(catalogue, choices);
+    let fenced_by = fenced_by(&lock.boundaries(facts), store);
+    let can_join = running.is_none() && declaration.lease().is_some();
+    match fenced_by {
+        Some(_) if can_join => join(facts, &lock, choices),
+        Some(boundary) => Err(lock.already_fenced(boundary, choices)),
+        None if can_join && is_second_job(facts, declaration, store, choices) => {
+            join(facts, &lock, choices)
+        }
+        None => fence(facts, &lock, catalogue, choices),
+    }
+}
+
+/// The store that the flags or the database's URL name.
+fn named_store(catalogue: Option<&Catalogue>, choices: &Choices) -> Option<BoundaryType> {
+    let is_named = catalogue.is_some()
+        || choices.redis_keys.is_some()
+        || choices.database_type != DatabaseType::Postgres
+        || choices.writer_role.is_some()
+        || !choices.tables.is_empty();
+    is_named.then(|| store_type(choices))
+}
+
+fn store_type(choices: &Choices) -> BoundaryType {
+    if choices.redis_keys.is_some() {
+        BoundaryType::Redis
+    } else {
+        choices.database_type.boundary_type()
+    }
+}
+
+/// The boundary that leaves no room for a new one: that of a controller or of `store`, which by default is any.
+fn fenced_by<'a>(
+    boundaries: &[&'a ExistingBoundary],
+    store: Option<BoundaryType>,
+) -> Option<&'a ExistingBoundary> {
+    boundaries.iter().copied().find(|boundary| {
+        boundary.has_type(BoundaryType::ServiceAccount)
+            || store.map_or_else(|| boundary.is_guarded(), |store| boundary.has_type(store))
+    })
+}
+
+/// Whether the workload only joins a lock that is set up for others.
+fn is_second_job(
+    facts: &WorkloadFacts,
+    lock: &Declaration,
+    store: Option<BoundaryType>,
+    choices: &Choices,
+) -> bool {
+    if lock.names(&facts.id) || lock.class().is_none() {
+        return false;
+    }
+
+    let is_used = lock.names_other_than(&facts.id) || facts.lease_user(lock).is_some();
+    let has_boundary = lock.listed_boundaries().next().is_some();
+    let asks_for_fence =
+        store.is_some() || (!has_boundary && choices.class == Some(LockClass::CorrectnessCritical));
+
+    facts.existing.guard_of(lock).is_some()
+        || lock.class() == Some(LockClass::EfficiencyOnly)
+        || ((is_used || has_boundary) && !asks_for_fence)
+}
+
+/// Declares or extends the lock, with a new boundary if it needs one.
+fn fence(
+    facts: &WorkloadFacts,
+    lock: &PlannedLock<'_>,
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> Result<GeneratedFiles, InitError> {
+    let needs_patch = facts.summary.run_locks.is_empty();
     let mut output = GeneratedFiles::default();
 
-    let mut permissions = plan_worker(facts, &lock, &own_name, choices, &mut output)?;
+    let mut permissions =
+        plan_worker(facts, lock, &worker_name(facts, lock), choices, &mut output)?;
+    if needs_patch
+        && facts.is_long_running
+        && lock.declaration.and_then(Declaration::lease).is_some()
+    {
+        output.notes.push(format!(
+            "fencedlock run will acquire the declared Lease. If the workload itself elects a leader on it, delete \
+             these files, and run init again with --lease {}.",
+            lock.lease
+        ));
+    }
     output.notes.extend(facts.summary.other_locks.iter().map(|system| {
         format!("It also takes a lock in {system}. To fence that lock instead of adding a Lease, pass --source FILE:LINE.")
     }));
 
-    let boundary = format!("{}-db", lock.name);
+    let stem = lock.stem(facts, store_type(choices));
+    let (boundary, own_name) = (format!("{stem}-db"), format!("{stem}-fencedlock"));
     let has_boundary = lock.is_critical() && !choices.no_boundary;
     let mut boundary_lines = Vec::new();
     if has_boundary {
@@ -55,7 +150,7 @@ pub(crate) fn plan(
         let secret = choices.secret.as_deref().unwrap_or(&own_name);
         boundary_lines = plan_boundary(
             facts,
-            &lock,
+            lock,
             (&boundary, secret),
             catalogue,
             choices,
@@ -64,12 +159,12 @@ pub(crate) fn plan(
 
         permissions.push_str("---\n");
         permissions.push_str(&rbac::secret_reader(
-            &lock,
+            lock,
             &format!("{own_name}-db"),
             secret,
             &choices.operator,
         ));
-    } else if lock.is_critical() {
+    } else if lock.is_critical() && lock.boundaries(facts).is_empty() {
         output.notes.push(
             "The lock is Unenforced until it has a WriteBoundary: see the manual's page on declaring \
              a lock."
@@ -78,9 +173,9 @@ pub(crate) fn plan(
     }
 
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
-    lock.declare(facts, &boundary_lines, &mut output)?;
+    let apply = lock.declare(facts, &boundary_lines, choices, &mut output)?;
 
-    add_apply_step(choices, &mut output);
+    add_apply_steps(apply, &mut output);
     if needs_patch {
         add_patch_step(facts, choices, &mut output);
     }
@@ -93,6 +188,25 @@ pub(crate) fn plan(
         lock.add_enforce_steps(&boundary, trial, choices, &mut output);
     }
     Ok(output)
+}
+
+/// The name of the worker's permissions, which must not replace those of the lock's other workloads.
+///
+/// The suffix avoids a clash with the workload's existing RBAC objects, which often have the lock's name.
+fn worker_name(facts: &WorkloadFacts, lock: &PlannedLock<'_>) -> String {
+    let is_shared = |lock: &Declaration| {
+        lock.names_other_than(&facts.id)
+            || facts.lease_user(lock).is_some_and(|user| *user != facts.id)
+    };
+    if lock.declaration.is_some_and(is_shared) {
+        joiner_name(facts, lock)
+    } else {
+        format!("{}-fencedlock", lock.name)
+    }
+}
+
+fn joiner_name(facts: &WorkloadFacts, lock: &PlannedLock<'_>) -> String {
+    format!("{}-{}-fencedlock", lock.name, facts.id.name)
 }
 
 /// Fails for a workload with several pods, unless `--wrap` confirms that only one may work at a time.
@@ -125,8 +239,7 @@ fn join(
     choices: &Choices,
 ) -> Result<GeneratedFiles, InitError> {
     let boundaries: Vec<_> = facts
-        .boundaries
-        .iter()
+        .boundaries()
         .filter(|spec| spec.lock_ref.name == lock.name)
         .collect();
     if let Some(obstacle) = obstacle_to_joining(&boundaries, choices) {
@@ -153,8 +266,7 @@ fn join(
         output.notes.push("The lock is in mode Enforce, so watch the workload's first run: a write without the claim fails.".to_owned());
     }
 
-    let own_name = format!("{}-{}-fencedlock", lock.name, facts.id.name);
-    let permissions = plan_worker(facts, lock, &own_name, choices, &mut output)?;
+    let permissions = plan_worker(facts, lock, &joiner_name(facts, lock), choices, &mut output)?;
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
 
     output.notes.push(format!(
@@ -165,8 +277,9 @@ fn join(
     output.notes.push(format!(
         "When you remove the lock, also apply {UNDO_PATCH} to this workload, and delete these manifests."
     ));
+    lock.add_declaration_notes(choices, &mut output);
 
-    add_apply_step(choices, &mut output);
+    add_apply_steps(Apply::manifests(choices), &mut output);
     add_patch_step(facts, choices, &mut output);
     output.step(
         "Let the workload run, and read the lock's status.",
@@ -182,9 +295,6 @@ fn obstacle_to_joining(boundaries: &[&WriteBoundarySpec], choices: &Choices) -> 
         .any(|spec| spec.fenced_account().is_some())
     {
         return Some("it belongs to a controller, which never releases it".to_owned());
-    }
-    if boundaries.is_empty() && choices.class == Some(LockClass::CorrectnessCritical) {
-        return Some("it has no write boundary".to_owned());
     }
 
     let databases: Vec<_> = boundaries
@@ -299,8 +409,7 @@ fn locks_of_role<'a>(
     role: &String,
 ) -> Vec<(&'a str, SqlTables<'a>)> {
     facts
-        .boundaries
-        .iter()
+        .boundaries()
         .filter(|spec| spec.type_ == choices.database_type.boundary_type())
         .filter_map(|spec| Some((spec.lock_ref.name.as_str(), spec.sql_tables()?)))
         .filter(|(_, tables)| tables.writers.contains(role))

@@ -3,14 +3,16 @@
 use std::fmt::Write as _;
 
 use fencedlock_catalog::systems::unknown_effects;
-use fencedlock_core::util::text::yaml_quoted;
+use fencedlock_core::{api::BoundaryType, util::text::yaml_quoted};
 
 use super::{
     boundary::Controller,
     choices::Choices,
     error::InitError,
+    extend::Apply,
     facts::WorkloadFacts,
-    lock::{PlannedLock, add_apply_step, deletion_policy_note},
+    find::{Wanted, find},
+    lock::{PlannedLock, add_apply_steps, deletion_policy_note},
     output::GeneratedFiles,
 };
 
@@ -30,15 +32,18 @@ pub(crate) fn plan(
         )));
     }
 
-    let lock = PlannedLock::new(choices, namespace, lease, Some(lease))?;
+    let found = find(facts, choices, Wanted::Election { namespace, lease })?;
+    let lock = PlannedLock::new(choices, found, Some(lease))?;
+    lock.require_need_of_fence(choices)?;
+
     let mut output = GeneratedFiles::default();
     output.notes.push(format!(
         "{id} elects a leader on Lease {namespace}/{lease}, so it needs no change."
     ));
 
     if !lock.is_critical() || choices.no_boundary {
-        lock.declare(facts, &[], &mut output)?;
-        add_apply_step(choices, &mut output);
+        let apply = lock.declare(facts, &[], choices, &mut output)?;
+        add_apply_steps(apply, &mut output);
         return Ok(output);
     }
 
@@ -49,6 +54,14 @@ pub(crate) fn plan(
         )));
     }
 
+    let existing = lock.boundaries(facts);
+    if let Some(boundary) = existing
+        .iter()
+        .find(|boundary| boundary.has_type(BoundaryType::ServiceAccount))
+    {
+        return Err(lock.already_fenced(boundary, choices));
+    }
+
     let controller = Controller {
         pod_namespace: &id.namespace,
         account,
@@ -56,9 +69,10 @@ pub(crate) fn plan(
         lock_namespace: namespace,
         lock: lock.name,
         lease: Some(lease),
+        has_external: existing.iter().any(|boundary| !boundary.is_guarded()),
     };
     let boundaries = controller.boundaries();
-    lock.declare(facts, &boundaries.yaml, &mut output)?;
+    let apply = lock.declare(facts, &boundaries.yaml, choices, &mut output)?;
 
     output.files.push((
         VALUES,
@@ -80,7 +94,7 @@ pub(crate) fn plan(
         unknown_effects(controller.images, controller.lease).map(|note| format!("{note}.")),
     );
 
-    add_steps(&lock, &boundaries.name, choices, &mut output);
+    add_steps(&lock, &boundaries.name, apply, choices, &mut output);
     Ok(output)
 }
 
@@ -100,6 +114,7 @@ fn shared_account_note(facts: &WorkloadFacts) -> Option<String> {
 fn add_steps(
     lock: &PlannedLock<'_>,
     boundary: &str,
+    apply: Apply,
     choices: &Choices,
     output: &mut GeneratedFiles,
 ) {
@@ -111,7 +126,7 @@ fn add_steps(
             choices.context_flag("--kube-context")
         ),
     );
-    add_apply_step(choices, output);
+    add_apply_steps(apply, output);
 
     let trial = "Once the boundary has the condition WarningsActive, restart the workload, wait until a new pod leads";
     lock.add_enforce_steps(boundary, trial, choices, output);

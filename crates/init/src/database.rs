@@ -35,8 +35,6 @@ const SCRIPT_SETTINGS: &str =
 /// shell string in double quotes.
 const OPERATOR_LOGINS: &str = include_str!("operator_logins.sql").trim_ascii_end();
 
-pub(crate) const CHECK_NOTE: &str = "After database.sh, fencedlock check --filename manifests lists what is still wrong, and changes nothing.";
-
 /// The time for which a generated risk acceptance is valid.
 const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(365 * 24);
 
@@ -122,6 +120,7 @@ pub(crate) fn plan(
         admits_unclaimed_writes,
         output,
     );
+    output.notes.push(lock.check_note());
 
     output.step(
         format!(
@@ -168,7 +167,6 @@ fn add_notes(
     output
         .notes
         .extend(catalogue.and_then(|catalogue| bypasses::demotion(catalogue, role, dialect)));
-    output.notes.push(CHECK_NOTE.to_owned());
 }
 
 /// Fills in a template of database.sh. The names must have passed [`check_script_names`].

@@ -5,6 +5,7 @@
 pub enum Flag {
     Class,
     Purpose,
+    Lock,
     Lease,
     Container,
     Entrypoint,
@@ -20,6 +21,7 @@ impl Flag {
         match self {
             Self::Class => "--class",
             Self::Purpose => "--purpose",
+            Self::Lock => "--lock",
             Self::Lease => "--lease",
             Self::Container => "--container",
             Self::Entrypoint => "--entrypoint",

@@ -12,15 +12,21 @@ use fencedlock_core::{
     epoch::Holder,
     util::text::{is_dns_label, is_dns_subdomain},
 };
-use serde::Deserialize;
 use serde_json::Value;
 
-use super::{choices::WorkloadRef, error::InitError, source::SourceLock};
+use super::{
+    choices::{KINDS, WorkloadRef},
+    declaration::{Declaration, Existing, Origin},
+    error::InitError,
+    source::SourceLock,
+};
 
 /// The objects from files or a cluster.
 #[derive(Debug, Default)]
 pub struct Objects {
     pub values: Vec<Value>,
+    /// The FencedLocks and WriteBoundaries, which are not among `values`.
+    pub declarations: Vec<(Value, Origin)>,
     /// Descriptions of the input that could not be read.
     pub unread: Vec<String>,
 }
@@ -38,10 +44,9 @@ pub struct WorkloadFacts {
     pub summary: WorkloadSummary,
     /// The namespace and name of each Lease that one of its pods holds.
     pub(super) held_leases: Vec<(String, String)>,
-    /// The existing FencedLocks with their Leases, and the existing WriteBoundaries.
-    pub(super) declared: Vec<(ObjectId, Option<String>)>,
-    /// The specs of the existing WriteBoundaries in its namespace.
-    pub(super) boundaries: Vec<WriteBoundarySpec>,
+    pub(super) existing: Existing,
+    /// Each workload of its namespace that runs under `fencedlock run`, with the name of the lock.
+    wrapped: Vec<(ObjectId, String)>,
     pub(super) operator_image: Option<String>,
     /// The account and lock of each existing entry of the chart's `guard.writers`.
     pub(super) enrolments: Vec<[String; 2]>,
@@ -63,13 +68,11 @@ impl WorkloadFacts {
         let values = &objects.values;
 
         let mut inventory = Inventory::default();
-        let mut declared = Vec::new();
         for value in values {
-            match read::extract(value, &SourceLocation::default(), &namespace) {
-                Some(AuditItem::Fact(fact)) => inventory.add(*fact),
-                Some(AuditItem::Lock(lock)) => declared.push((lock.id, lock.lease)),
-                Some(AuditItem::Boundary(boundary)) => declared.push((boundary.id, None)),
-                Some(AuditItem::Wrong(_)) | None => {}
+            if let Some(AuditItem::Fact(fact)) =
+                read::extract(value, &SourceLocation::default(), &namespace)
+            {
+                inventory.add(*fact);
             }
         }
 
@@ -91,14 +94,11 @@ impl WorkloadFacts {
             })
         };
 
-        Ok(Self {
+        let mut facts = Self {
             is_autoscaled: values
                 .iter()
                 .any(|value| scales_out(value, &id, &namespace)),
-            boundaries: of_kind(values, "WriteBoundary")
-                .filter(|value| read::object_id(value, &namespace).namespace == id.namespace)
-                .filter_map(|value| WriteBoundarySpec::deserialize(&value["spec"]).ok())
-                .collect(),
+            wrapped: wrapped_workloads(&id, values, &inventory, &namespace),
             held_leases: held_leases(workload, values),
             operator_image: from_chart("Deployment").find_map(|operator| {
                 Some(
@@ -114,10 +114,76 @@ impl WorkloadFacts {
             pod_pointer,
             is_long_running,
             summary,
-            declared,
+            existing: Existing::default(),
             unread: objects.unread,
             source: None,
-        })
+        };
+        for (value, origin) in objects.declarations {
+            facts.existing.add(value, origin, &namespace);
+        }
+        Ok(facts)
+    }
+
+    /// Adds the declarations of a further place. Those without a namespace are in the workload's.
+    pub fn add_declarations(&mut self, objects: Objects) {
+        for (value, origin) in objects.declarations {
+            self.existing.add(value, origin, &self.id.namespace);
+        }
+        self.unread.extend(objects.unread);
+    }
+
+    /// Sets the lock in its code, and adds the declarations of that code's project.
+    pub(super) fn set_source(&mut self, source: SourceLock, declarations: Vec<(Value, Origin)>) {
+        let namespace = &self.id.namespace;
+        // The user's own input takes precedence over the project's other files.
+        let given = self
+            .existing
+            .locks
+            .iter()
+            .filter(|lock| !lock.is_in_cluster());
+        let given: Vec<_> = given.map(|lock| lock.id.clone()).collect();
+
+        for (value, origin) in declarations {
+            if !given.contains(&read::object_id(&value, namespace)) {
+                self.existing.add(value, origin, namespace);
+            }
+        }
+        self.source = Some(source);
+    }
+
+    /// The specs of the existing WriteBoundaries in its namespace.
+    pub(super) fn boundaries(&self) -> impl Iterator<Item = &WriteBoundarySpec> {
+        let boundaries = self.existing.boundaries.iter();
+        boundaries
+            .filter(|boundary| boundary.id.namespace == self.id.namespace)
+            .filter_map(|boundary| boundary.spec.as_ref())
+    }
+
+    /// Whether the workload's own election uses the Lease of a lock.
+    pub(super) fn elects_on(&self, lock: &Declaration) -> bool {
+        let elections = self.summary.elections.iter();
+        let elected = elections.map(|(namespace, name)| (namespace, name.as_deref()));
+        // Under `fencedlock run`, the pod holds that command's Lease.
+        let held = self
+            .held_leases
+            .iter()
+            .filter(|_| self.summary.run_locks.is_empty());
+
+        elected
+            .chain(held.map(|(namespace, name)| (namespace, Some(name.as_str()))))
+            .any(|(namespace, name)| {
+                **namespace == *lock.id.namespace && name.is_some() && name == lock.lease()
+            })
+    }
+
+    /// A workload that acquires the Lease of a lock, preferably another than this one.
+    pub(super) fn lease_user(&self, lock: &Declaration) -> Option<&ObjectId> {
+        let runs_under = |(id, name): &&(ObjectId, String)| {
+            lock.lease().is_some() && id.namespace == lock.id.namespace && **name == *lock.id.name
+        };
+        let wrapped = self.wrapped.iter().filter(runs_under).map(|(id, _)| id);
+        let wrapped = wrapped.max_by_key(|id| **id != self.id);
+        wrapped.or_else(|| self.elects_on(lock).then_some(&self.id))
     }
 
     pub(super) fn pod_spec(&self) -> &Value {
@@ -131,6 +197,29 @@ impl WorkloadFacts {
         let spec = &self.workload["spec"];
         spec["schedule"].is_string() && spec["suspend"] != true
     }
+}
+
+/// The workloads beside `own` that run under `fencedlock run`, each with the name of its lock. Includes `own`.
+fn wrapped_workloads(
+    own: &ObjectId,
+    values: &[Value],
+    inventory: &Inventory,
+    namespace: &Arc<str>,
+) -> Vec<(ObjectId, String)> {
+    let workloads = KINDS.iter().flat_map(|(kind, ..)| of_kind(values, kind));
+    workloads
+        // A summary is expensive.
+        .filter(|value| value["spec"].to_string().contains("fencedlock"))
+        .map(|value| read::object_id(value, namespace))
+        .filter(|id| id.namespace == own.namespace)
+        .flat_map(|id| {
+            let runs = inventory
+                .summary(&id)
+                .map_or_default(|summary| summary.run_locks);
+            runs.into_iter()
+                .filter_map(move |run| Some((id.clone(), run.name?)))
+        })
+        .collect()
 }
 
 /// The account and the lock that one of the chart's RoleBindings enrols.

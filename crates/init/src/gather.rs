@@ -1,10 +1,13 @@
 //! Reads the objects that describe a workload, from files or a cluster. Nothing is written.
 
+use std::{collections::BTreeSet, fs};
+
 use fencedlock_audit::{
     manifests,
-    manifests::{Chunk, ChunkContent, Exclude, Parsed, Selection},
+    manifests::{Chunk, ChunkContent, Exclude, ManifestError, Parsed, Selection},
 };
 use fencedlock_client::apiserver;
+use fencedlock_core::util::{text::is_dns_label, yaml::parse_value};
 use kube::{
     Api, Client,
     api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
@@ -13,8 +16,10 @@ use serde_json::Value;
 
 use super::{
     choices::{KINDS, NamespacedName, WorkloadRef},
+    declaration::{BOUNDARY, Document, LOCK, Origin},
     error::InitError,
-    facts::{Objects, selector},
+    facts::{Objects, WorkloadFacts, selector},
+    source::SourceLock,
 };
 
 const DECLARATIONS: &str = "fencedlock.dev/v1alpha1";
@@ -22,23 +27,53 @@ const CHART_LABEL: &str = "app.kubernetes.io/name=fencedlock";
 
 /// Reads plain manifests. Charts and kustomizations are not rendered.
 pub fn from_files(paths: &[String]) -> Result<Objects, InitError> {
-    let mut objects = Objects::default();
-    let parse = |chunk: Chunk| match &chunk.content {
-        ChunkContent::Document(text) if !chunk.origin.is_patch => {
-            (chunk.file.clone(), manifests::parse(text, chunk.line))
-        }
-        _ => (chunk.file, Vec::new()),
-    };
-
     let selection = Selection {
         exclude: &Exclude::default(),
         other_files: |_, _| false,
         hidden_directories: false,
     };
+    read_files(paths, selection)
+}
 
-    manifests::read(paths, selection, parse, |(file, documents)| {
+/// Gives `facts` the lock in the workload's code, and the declarations in the plain manifests of its project.
+pub fn add_source(facts: &mut WorkloadFacts, source: SourceLock) -> Result<(), InitError> {
+    let (root, exclude) = &source.project;
+    let selection = Selection {
+        exclude,
+        other_files: |_, _| false,
+        hidden_directories: true,
+    };
+    let declarations = match read_files(std::slice::from_ref(root), selection) {
+        Err(InitError::Manifests(ManifestError::EmptyDirectory(_))) => Vec::new(),
+        result => result?.declarations,
+    };
+
+    facts.set_source(source, declarations);
+    Ok(())
+}
+
+fn read_files(paths: &[String], selection: Selection<'_>) -> Result<Objects, InitError> {
+    let mut objects = Objects::default();
+    let parse = |chunk: Chunk| match chunk.content {
+        ChunkContent::Document(text) if !chunk.origin.is_patch => (
+            chunk.file,
+            chunk.line,
+            manifests::parse(&text, chunk.line),
+            text,
+        ),
+        _ => (chunk.file, chunk.line, Vec::new(), Vec::new()),
+    };
+
+    manifests::read(paths, selection, parse, |(file, start, documents, text)| {
+        let only_text = (documents.len() == 1).then_some(&text[..]);
         for document in documents {
             match document {
+                Parsed::Object(line, value) if is_declaration(&value) => {
+                    let text = only_text.map(|text| (start, text));
+                    objects
+                        .declarations
+                        .push((value, origin(&file, line, text)));
+                }
                 Parsed::Object(_, value) => objects.values.push(value),
                 Parsed::Problem(line, _) => objects
                     .unread
@@ -47,6 +82,34 @@ pub fn from_files(paths: &[String]) -> Result<Objects, InitError> {
         }
     })?;
     Ok(objects)
+}
+
+fn is_declaration(value: &Value) -> bool {
+    value["apiVersion"] == DECLARATIONS && (value["kind"] == LOCK || value["kind"] == BOUNDARY)
+}
+
+/// The origin of the object at `line`. `document` has the first line and the text of a document with no other object.
+fn origin(file: &str, line: u32, document: Option<(u32, &[u8])>) -> Origin {
+    let path = fs::canonicalize(file).ok();
+    let Some(file) = path.filter(|path| file != "-" && path.is_file()) else {
+        return Origin::Stream;
+    };
+
+    let literal = document.and_then(|(start, text)| {
+        let text = std::str::from_utf8(text).ok()?;
+        let content = fs::read_to_string(&file).ok()?;
+        let lines = content
+            .split_inclusive('\n')
+            .skip((start as usize).saturating_sub(1));
+        let found: String = lines.take(text.lines().count()).collect();
+
+        let is_plain =
+            !text.contains('\r') && parse_value(text).is_some_and(|value| is_declaration(&value));
+        (is_plain && found == text).then_some((start, found))
+    });
+
+    let (line, text) = literal.map_or((line, None), |(start, text)| (start, Some(text)));
+    Origin::File(Document { file, line, text })
 }
 
 /// Reads the workload. The objects around it are optional, and noted if they cannot be read.
@@ -67,8 +130,6 @@ pub async fn from_cluster(
         ))
     })?;
 
-    // The workload appears again in the list of its kind.
-    let uid = found.metadata.uid.clone();
     let found = with_type(found, workload.api_version, workload.kind);
     let pod_labels: Vec<_> = selector(&found)
         .map(|(key, value)| format!("{key}={value}"))
@@ -77,10 +138,50 @@ pub async fn from_cluster(
 
     let lists = related_lists(namespace, &pod_labels, operator);
 
-    let mut objects = Objects {
-        values: vec![found],
-        unread: Vec::new(),
-    };
+    let mut objects = list(client, lists).await;
+    // The workload appears again in the list of its kind.
+    objects
+        .values
+        .retain(|value| value["metadata"]["uid"] != found["metadata"]["uid"]);
+    objects.values.insert(0, found);
+    Ok(objects)
+}
+
+/// Reads the declarations in the namespaces of the workload's elections, other than its own.
+pub async fn beside_leases(
+    client: &Client,
+    facts: &WorkloadFacts,
+    lease: Option<&NamespacedName>,
+) -> Objects {
+    let elections = facts
+        .summary
+        .elections
+        .iter()
+        .map(|(namespace, _)| namespace);
+    let named = lease.and_then(|lease| lease.namespace.as_ref());
+    let held = facts.held_leases.iter().map(|(namespace, _)| namespace);
+
+    let namespaces: BTreeSet<_> = elections
+        .chain(named)
+        .chain(held)
+        .map(String::as_str)
+        .collect();
+    let lists = namespaces
+        .into_iter()
+        .filter(|namespace| **namespace != *facts.id.namespace && is_dns_label(namespace))
+        .flat_map(declaration_lists);
+    list(client, lists.collect()).await
+}
+
+/// A request for objects: the namespace, API version, kind and label selector.
+type List<'a> = (&'a str, &'a str, &'a str, &'a str);
+
+fn declaration_lists(namespace: &str) -> [List<'_>; 2] {
+    [LOCK, BOUNDARY].map(|kind| (namespace, DECLARATIONS, kind, ""))
+}
+
+async fn list(client: &Client, lists: Vec<List<'_>>) -> Objects {
+    let mut objects = Objects::default();
     for (namespace, version, kind, labels) in lists {
         let params = if labels.is_empty() {
             ListParams::default()
@@ -89,10 +190,14 @@ pub async fn from_cluster(
         };
         match apiserver::list_all(&api(client, namespace, version, kind), params).await {
             Ok(items) => {
-                let items = items.into_iter().filter(|item| item.metadata.uid != uid);
-                objects
-                    .values
-                    .extend(items.map(|item| with_type(item, version, kind)));
+                let items = items.into_iter().map(|item| with_type(item, version, kind));
+                if version == DECLARATIONS {
+                    objects
+                        .declarations
+                        .extend(items.map(|item| (item, Origin::Cluster)));
+                } else {
+                    objects.values.extend(items);
+                }
             }
             // The CRDs may be installed later.
             Err(kube::Error::Api(status)) if status.code == 404 => {}
@@ -102,16 +207,16 @@ pub async fn from_cluster(
             )),
         }
     }
-    Ok(objects)
+    objects
 }
 
-/// The lists that describe a workload's surroundings, each as namespace, API version, kind and label selector.
+/// The lists that describe a workload's surroundings.
 /// `pod_labels` selects the workload's pods, and is empty if it has no selector.
 fn related_lists<'a>(
     namespace: &'a str,
     pod_labels: &'a str,
     operator: &'a NamespacedName,
-) -> Vec<(&'a str, &'a str, &'a str, &'a str)> {
+) -> Vec<List<'a>> {
     let mut lists: Vec<_> = KINDS
         .iter()
         .map(|(kind, version, _)| (namespace, *version, *kind, ""))
@@ -140,10 +245,8 @@ fn related_lists<'a>(
 
     for namespace in lease_namespaces {
         lists.push((namespace, "coordination.k8s.io/v1", "Lease", ""));
-        lists.extend(
-            ["FencedLock", "WriteBoundary"].map(|kind| (namespace, DECLARATIONS, kind, "")),
-        );
     }
+    lists.extend(declaration_lists(namespace));
     lists
 }
 
@@ -155,7 +258,10 @@ fn api(client: &Client, namespace: &str, api_version: &str, kind: &str) -> Api<D
 
 /// Converts an object to JSON with `apiVersion` and `kind`, which the items of a list lack.
 fn with_type(mut object: DynamicObject, api_version: &str, kind: &str) -> Value {
-    object.metadata.managed_fields = None;
+    // Those of a lock show whether it has a manifest.
+    if kind != LOCK {
+        object.metadata.managed_fields = None;
+    }
     let mut value = serde_json::to_value(object).unwrap_or_default();
     value["apiVersion"] = api_version.into();
     value["kind"] = kind.into();

@@ -9,6 +9,9 @@
 //! `grants` and `bypasses` write parts of the checklist. `dialect`
 //! describes each type of SQL database, and `redis` replaces `database` for keys in Redis.
 //!
+//! `lock` renders a new declaration. If `find` finds an existing `declaration` instead, `extend` adds to that one, with
+//! `yaml_edit`.
+//!
 //! This crate neither prompts nor prints: the command does that.
 
 mod application;
@@ -18,10 +21,13 @@ mod choices;
 mod command;
 mod controller;
 mod database;
+mod declaration;
 mod dialect;
 mod error;
 mod exceptions;
+mod extend;
 mod facts;
+mod find;
 mod framework;
 pub mod gather;
 mod grants;
@@ -38,6 +44,7 @@ pub mod source;
 mod tables;
 #[cfg(test)]
 mod tests;
+mod yaml_edit;
 
 pub use choices::{ChoiceError, Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class};
 pub use error::InitError;

@@ -28,7 +28,8 @@ pub fn missing_flags(
             Flag::AcceptedBy,
         ]
         .contains(&flag);
-        let condition = if choices.class.is_none() && depends_on_class {
+        let lacks_class = missing.iter().any(|(known, _)| *known == Flag::Class);
+        let condition = if lacks_class && depends_on_class {
             " for a CorrectnessCritical lock"
         } else {
             ""

@@ -100,7 +100,7 @@ impl GeneratedFiles {
     fn advice_paragraphs(&self) -> String {
         self.advice
             .iter()
-            .flat_map(|advice| [advice.as_str(), "\n\n"])
+            .flat_map(|advice| [printable(advice), "\n\n".to_owned()])
             .collect()
     }
 

@@ -25,9 +25,6 @@ pub fn plan(
     } else if let Some((namespace, lease)) = election(facts, choices)? {
         controller::plan(facts, choices, namespace, lease)?
     } else {
-        let name = choices.lock.as_deref().unwrap_or(&facts.id.name);
-        migrated::refuse_without_source(catalogue, &facts.id.namespace, name)?;
-
         let mut output = command::plan(facts, catalogue, choices)?;
         output.notes.extend(migrated::other_locks_note(catalogue));
         output
@@ -78,6 +75,7 @@ fn election<'a>(
     match leases[..] {
         [] => Ok(None),
         [(namespace, Some(name))] => Ok(Some((namespace, name))),
+        [(namespace, None)] if let Some(lease) = declared_lease(facts, choices, namespace) => Ok(Some((namespace, lease))),
         [(namespace, None)] => Err(Flag::Lease.ask(format!(
             "{} appears to elect a leader (if it does not, pass --wrap). On which Lease, as [NAMESPACE/]NAME? \
              Find it with kubectl get leases --namespace {namespace}",
@@ -90,4 +88,23 @@ fn election<'a>(
             leases.len()
         ))),
     }
+}
+
+/// The Lease of the lock that `--lock` names, or else of the only lock that names the workload.
+fn declared_lease<'a>(
+    facts: &'a WorkloadFacts,
+    choices: &Choices,
+    namespace: &str,
+) -> Option<&'a str> {
+    if let Some(name) = &choices.lock {
+        return facts.existing.lock(namespace, name)?.lease();
+    }
+
+    let mut leases = facts
+        .existing
+        .declarations()
+        .filter(|lock| *lock.id.namespace == *namespace && lock.names(&facts.id))
+        // `audit --scaffold` proposes a Lease with the lock's own name for a singleton, which does not elect on it.
+        .filter_map(|lock| lock.lease().filter(|lease| **lease != *lock.id.name));
+    leases.next().filter(|_| leases.next().is_none())
 }

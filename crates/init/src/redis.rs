@@ -104,7 +104,7 @@ pub(crate) fn plan(
         "A Redis guard has no deletionPolicy. When you delete the boundary, let the workload's earlier user write the \
          keys again. With Sentinel, add spec.redis.sentinel: see the manual's page on Redis."
             .to_owned(),
-        database::CHECK_NOTE.to_owned(),
+        lock.check_note(),
     ]);
 
     output.step(

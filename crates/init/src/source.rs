@@ -11,14 +11,14 @@ use fencedlock_audit::{
     manifests::Exclude,
     scan::{ScanError, config::AuditConfig, files, files::ReadOptions, render::RenderOptions},
 };
-use fencedlock_catalog::systems::Language;
+use fencedlock_catalog::{findings::object::SourceLocation, systems::Language};
 use fencedlock_core::{api::TokenKind, util::text::plural};
 use fencedlock_source::{
-    Fenceable, GuardedDatabase, LockSite, SourceKind, SourceLocks, StoreClients,
+    Fenceable, GuardedDatabase, LockSite, SiteDeclaration, SourceKind, SourceLocks, StoreClients,
     files::kind_of_text,
 };
 
-use super::{choices::DatabaseType, error::InitError};
+use super::{choices::DatabaseType, declaration::Declaration, error::InitError};
 
 /// The files that name a project's framework.
 const BUILD_FILES: &[&str] = &[
@@ -83,8 +83,10 @@ pub struct SourceLock {
     pub(super) fenceable: Fenceable,
     /// The project's function through which the library is called.
     pub(super) wrapper: Option<String>,
-    /// The FencedLock in the project's files that already declares it.
-    pub(super) declared_by: Option<String>,
+    /// The directory of its project, and the paths that the project's audit excludes.
+    pub(super) project: (String, Exclude),
+    /// All calls of the project that take a lock, among which an annotation's entries are looked up.
+    project_sites: Vec<LockSite>,
     /// The entries of the annotation that declares all of its calls.
     pub(super) references: Vec<String>,
     /// The places of its other calls.
@@ -96,6 +98,24 @@ pub struct SourceLock {
 }
 
 impl SourceLock {
+    /// Those of its `references` that a FencedLock declares.
+    pub(super) fn calls_declared_by(&self, lock: &Declaration) -> Vec<&String> {
+        let Some(declaration) =
+            SiteDeclaration::read(&lock.id, &SourceLocation::default(), &lock.value)
+        else {
+            return Vec::new();
+        };
+        let mut sites = self.project_sites.clone();
+        SiteDeclaration::apply(&[declaration], &mut sites);
+
+        let is_declared = |id: &&String| {
+            sites
+                .iter()
+                .any(|site| site.id == **id && site.declared_by.is_some())
+        };
+        self.references.iter().filter(is_declared).collect()
+    }
+
     /// Whether its line is an annotation in Java or Kotlin.
     pub(super) fn is_java_annotation(&self) -> bool {
         let index = (self.place.line as usize).saturating_sub(1);
@@ -123,13 +143,11 @@ impl SourceLock {
 pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceLock, InitError> {
     let (canonical, text) = check_place(place)?;
     let directories = project_directories(&place.file);
-    let found = find_sites(
-        directories
-            .last()
-            .copied()
-            .unwrap_or_else(|| Path::new(".")),
-    )
-    .map_err(|error| InitError::Invalid(error.to_string()))?;
+    let root = directories
+        .last()
+        .map_or_else(|| ".".into(), |root| root.to_string_lossy());
+    let (found, exclude) =
+        find_sites(&root).map_err(|error| InitError::Invalid(error.to_string()))?;
 
     let language = match kind_of_text(&place.file, &text) {
         Some(SourceKind::Supported(language)) => Some(language),
@@ -159,7 +177,8 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
         clients,
         fenceable: Fenceable::in_source(language, clients, None, database),
         wrapper: None,
-        declared_by: None,
+        project: (root.into_owned(), exclude),
+        project_sites: found.sites.clone(),
         references: Vec::new(),
         other_calls: Vec::new(),
         not_found: None,
@@ -269,7 +288,6 @@ fn with_calls<'a>(
         library: site.api.library.to_string(),
         token: site.api.token,
         is_row: site.api.is_row(),
-        declared_by: site.declared_by.as_ref().map(ToString::to_string),
         references: references.into_iter().collect(),
         ..lock
     })
@@ -341,12 +359,14 @@ fn has_build_file(directory: &Path) -> bool {
         .any(|name| directory.join(name).is_file())
 }
 
-/// Searches a whole project, because a call may take its lock through a function in another file.
-fn find_sites(root: &Path) -> Result<SourceLocks, ScanError> {
+/// Searches a whole project, because a call may take its lock through a function in another file. Also returns
+/// the paths that the project excludes.
+fn find_sites(root: &str) -> Result<(SourceLocks, Exclude), ScanError> {
     let config = AuditConfig::read(None)?;
     let patterns = config.patterns();
+    let exclude = Exclude::new(&config.exclude)?;
     let options = ReadOptions {
-        exclude: &Exclude::new(&config.exclude)?,
+        exclude: &exclude,
         namespace: config.namespace.as_deref().unwrap_or("default"),
         patterns: Some(&patterns),
         render: RenderOptions {
@@ -357,7 +377,8 @@ fn find_sites(root: &Path) -> Result<SourceLocks, ScanError> {
         },
     };
 
-    Ok(files::read(&[root.to_string_lossy().into_owned()], &options)?.source)
+    let found = files::read(&[root.to_owned()], &options)?.source;
+    Ok((found, exclude))
 }
 
 fn not_found<'a>(place: &SourceRef, in_file: impl Iterator<Item = &'a LockSite>) -> String {

@@ -7,12 +7,15 @@ use serde_json::{Value, json};
 
 use super::{
     choices::{Choices, DatabaseType},
+    declaration::Origin,
     error::{Flag, InitError},
     facts::{Objects, WorkloadFacts},
     output::GeneratedFiles,
     plan::plan,
     tables::propose,
 };
+
+mod extend;
 
 fn no_choices() -> Choices {
     Choices {
@@ -68,8 +71,16 @@ fn critical() -> Choices {
 fn deployment(replicas: u32, containers: &Value, others: &[Value]) -> WorkloadFacts {
     let workload = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "app"},
         "spec": {"replicas": replicas, "template": {"spec": {"serviceAccountName": "app", "containers": containers}}}});
+    let (declarations, others): (Vec<_>, _) = others
+        .iter()
+        .cloned()
+        .partition(|object| object["apiVersion"] == "fencedlock.dev/v1alpha1");
     let objects = Objects {
-        values: [&[workload], others].concat(),
+        values: [vec![workload], others].concat(),
+        declarations: declarations
+            .into_iter()
+            .map(|object| (object, Origin::Cluster))
+            .collect(),
         unread: Vec::new(),
     };
     WorkloadFacts::new(&"deploy/app".parse().unwrap(), "shop", false, objects).unwrap()
@@ -199,7 +210,7 @@ fn each_kind_of_workload_is_patched() {
             "spec": {"template": {"spec": {"containers": running(&["app"])}}}});
         let objects = Objects {
             values: vec![workload],
-            unread: Vec::new(),
+            ..Objects::default()
         };
         let facts = WorkloadFacts::new(
             &format!("{kind}/app").parse().unwrap(),
@@ -251,7 +262,7 @@ fn expecting_claims_is_only_offered_and_only_to_a_cronjob_that_could_omit_them()
                     "jobTemplate": {"spec": {"template": {"spec": {"containers": running(&["app"])}}}}}});
             let objects = Objects {
                 values: vec![workload],
-                unread: Vec::new(),
+                ..Objects::default()
             };
             let facts = WorkloadFacts::new(&"cronjob/app".parse().unwrap(), "shop", false, objects)
                 .unwrap();
@@ -375,7 +386,7 @@ fn plans_that_would_stop_or_unfence_something_are_refused() {
         ),
         (
             deployment(2, &electing, &[lock("a", "leader")]),
-            "already declares Lease",
+            "is EfficiencyOnly",
         ),
         (
             deployment(2, &electing, &[enrolled]),

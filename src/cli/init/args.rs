@@ -63,14 +63,14 @@ pub(crate) struct Args {
     #[arg(long, short, value_name = "DIRECTORY")]
     pub(super) output_dir: Option<PathBuf>,
     /// CorrectnessCritical if two instances at once would corrupt data, EfficiencyOnly if they would only
-    /// waste work
+    /// waste work (default: the declared class)
     #[arg(long, value_parser = parse_class)]
     class: Option<LockClass>,
     /// One sentence for the on-call engineer: what two instances would corrupt
     #[arg(long, value_name = "TEXT")]
     purpose: Option<String>,
-    /// The name of the FencedLock (default: that of the Lease, or of the workload). A job joins a lock
-    /// that exists in the cluster or in --filename
+    /// The FencedLock to extend, to join as a further job, or to create (default: the one that declares this
+    /// lock, or else a new one with the name of the Lease or of the workload)
     #[arg(long, value_name = "NAME")]
     lock: Option<String>,
     /// Fence the lock that the workload's code takes at this place, whether or not fencedlock audit finds it

@@ -31,7 +31,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 
     let runtime = runtime()?;
     let mut facts = runtime.block_on(read_facts(args, &choices))?;
-    facts.source = source;
+    if let Some(source) = source {
+        gather::add_source(&mut facts, source)?;
+    }
     let catalogue = runtime.block_on(read_catalogue(args, &choices))?;
 
     let output = loop {
@@ -96,12 +98,10 @@ async fn read_facts(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Fai
             cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
         let objects =
             gather::from_cluster(&client, &namespace, &args.workload, &choices.operator).await?;
-        return Ok(WorkloadFacts::new(
-            &args.workload,
-            &namespace,
-            true,
-            objects,
-        )?);
+        let mut facts = WorkloadFacts::new(&args.workload, &namespace, true, objects)?;
+        let further = gather::beside_leases(&client, &facts, choices.lease.as_ref()).await;
+        facts.add_declarations(further);
+        return Ok(facts);
     }
 
     let namespace = args.namespace.as_deref();
