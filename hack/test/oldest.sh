@@ -32,4 +32,4 @@ ln -sfn "$apiserver" "$tools/kube-apiserver"
 ln -sfn "$helm3" "$tools/helm"
 echo "test-cluster.oldest: $("$tools/kube-apiserver" --version), $("$tools/helm" version --short)"
 # With several threads, this API server can crash if a policy has variables (kubernetes#135757).
-GOMAXPROCS=4 FENCEDLOCK_TEST_TOOLS=$tools cargo test --locked --workspace --test helm --test cluster -- --test-threads=4 admission_fields:: crd:: guard:: objects:: object_bypasses:: chart:: epochs:: service_account::
+GOMAXPROCS=4 FENCEDLOCK_TEST_TOOLS=$tools cargo test --locked --workspace --test helm --test cluster -- --test-threads=4 admission_fields:: crd:: discovery:: guard:: objects:: object_bypasses:: chart:: epochs:: service_account::

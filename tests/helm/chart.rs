@@ -197,7 +197,10 @@ fn the_operator_may_create_locks_only_together_with_the_policy_that_confines_it(
     for (values, mode) in [
         (json!({}), "all"),
         (json!({"namespaces": ["shop"]}), "all"),
-        (json!({"rbac": {"readPods": false}}), "leases"),
+        (
+            json!({"rbac": {"readPods": false}, "guard": {"enabled": false}}),
+            "leases",
+        ),
         (json!({"discovery": {"enabled": false}}), "off"),
         (json!({"admission": {"enabled": false}}), "off"),
     ] {

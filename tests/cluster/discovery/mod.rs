@@ -86,8 +86,14 @@ fn declaration(name: &str, class: &str, workloads: &str) -> Value {
 }
 
 async fn rows(lab: &Lab) -> Vec<FencedLock> {
-    let without_class = ListParams::default().fields("spec.class=");
-    lab.locks().list(&without_class).await.unwrap().items
+    let mut locks = lab
+        .locks()
+        .list(&ListParams::default())
+        .await
+        .unwrap()
+        .items;
+    locks.retain(|lock| lock.spec.is_unclassified());
+    locks
 }
 
 /// A row's name without its random suffix.

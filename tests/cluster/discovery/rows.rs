@@ -4,6 +4,7 @@ use std::process::Command;
 
 use fencedlock_core::api::LockClass;
 use fencedlock_lab::epoch;
+use fencedlock_testkit::tools::minor;
 
 use super::*;
 use crate::audit::{audit, auditor, json_of};
@@ -105,6 +106,29 @@ async fn the_rows_are_the_audits_undeclared_locks_and_rest_without_writes() {
         "{details}"
     );
     assert!(!kubectl(&lab, &["get", "fencedlocks", "-o", "yaml"]).contains(PASSWORD));
+
+    // Field selectors for custom resources require Kubernetes 1.31.
+    if minor() >= 31 {
+        let count = |selector| {
+            kubectl(
+                &lab,
+                &[
+                    "get",
+                    "fencedlocks",
+                    "-o",
+                    "name",
+                    "--field-selector",
+                    selector,
+                ],
+            )
+            .lines()
+            .count()
+        };
+        assert_eq!(
+            [count("spec.class="), count("spec.class!=")],
+            [ROWS.len(), 1]
+        );
+    }
 
     let writes = || {
         let mut requests = lab.plane.requests_of(&lab.operator_user());

@@ -185,7 +185,7 @@ pub enum TokenKind {
 #[serde(rename_all = "camelCase")]
 pub struct FencedLockSpec {
     /// `CorrectnessCritical` if two concurrent owners would corrupt data, or `EfficiencyOnly` if they would
-    /// only duplicate work. Required, except in a lock that the operator has discovered, and never removable.
+    /// only duplicate work. There is no default, and it cannot be removed. Only a lock that the operator has discovered lacks it.
     #[serde(default, skip_serializing_if = "LockClass::is_unclassified")]
     pub class: LockClass,
     /// A sentence for the on-call engineer that describes the damage that two concurrent owners would do. None
@@ -223,7 +223,7 @@ pub struct FencedLockSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoke: Option<Revocation>,
     /// Set by the operator when it lists an undeclared lock: the Lease or the workload that shows it, as `KIND/NAME`.
-    /// It has no effect once the lock has a class.
+    /// None by default. It has no effect once the lock has a class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 320))]
     pub discovered: Option<String>,
