@@ -118,7 +118,7 @@ fn how_to_fence_controller(workload: Option<&ObjectId>) -> String {
 
     match workload.filter(|id| KINDS.contains(&&*id.kind)) {
         Some(id) => format!(
-            "# For a lock with a boundary that fences all API writes of this controller, use instead: {}\n",
+            "# To add a boundary that fences all API writes of this controller, run: {}\n",
             printable(&for_workload(id))
         ),
         None => "# To fence a controller, use a WriteBoundary of type ServiceAccount: see the manual's page on \
@@ -438,8 +438,8 @@ fn write_coordinator(
         }
         (None, LockMechanism::Single(_)) => write!(
             text,
-            "  # fencedlock run acquires this Lease. For a lock with its patch, RBAC and boundary, use \
-                 instead: fencedlock init {}\n{}",
+            "  # fencedlock run acquires this Lease. To add its patch, RBAC and boundary, run: \
+                 fencedlock init {}\n{}",
             printable(&format!("{}/{}", object.kind, object.name)),
             lease_coordinator(name)
         ),
