@@ -81,7 +81,7 @@ spec:
               class:
                 description: |-
                   `CorrectnessCritical` if two concurrent owners would corrupt data, or `EfficiencyOnly` if they would
-                  only duplicate work. Required, except in a lock that the operator has discovered, and never removable.
+                  only duplicate work. There is no default, and it cannot be removed. Only a lock that the operator has discovered lacks it.
                 enum:
                 - CorrectnessCritical
                 - EfficiencyOnly
@@ -192,7 +192,7 @@ spec:
               discovered:
                 description: |-
                   Set by the operator when it lists an undeclared lock: the Lease or the workload that shows it, as `KIND/NAME`.
-                  It has no effect once the lock has a class.
+                  None by default. It has no effect once the lock has a class.
                 maxLength: 320
                 minLength: 1
                 type: string
