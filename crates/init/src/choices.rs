@@ -232,7 +232,9 @@ impl Choices {
 
     /// Whether a login is the operator's, for this namespace or another one.
     pub(super) fn is_operator(&self, login: &str) -> bool {
-        self.operator_role.as_deref() == Some(login) || operator_login::is_default_name(login)
+        self.operator_role.as_deref() == Some(login)
+            || login == operator_login::COMMON_NAME
+            || operator_login::is_default_name(login)
     }
 
     /// `kubectl` with the chosen context, for a shell.

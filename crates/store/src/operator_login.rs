@@ -28,7 +28,7 @@ pub fn name_for(namespace: &str) -> String {
     )
 }
 
-/// Whether `fencedlock init` gives or gave this name to the operator's login by default.
+/// Whether `fencedlock init` gives this name to a namespace's login by default.
 pub fn is_default_name(name: &str) -> bool {
     let is_hash =
         |text: &str| text.len() == HASH_LENGTH && text.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -36,9 +36,7 @@ pub fn is_default_name(name: &str) -> bool {
         .strip_prefix(COMMON_NAME)
         .and_then(|rest| rest.strip_prefix('_')?.rsplit_once('_'));
 
-    name == COMMON_NAME
-        || parts
-            .is_some_and(|(beginning, hash)| beginning.len() <= NAMESPACE_LENGTH && is_hash(hash))
+    parts.is_some_and(|(beginning, hash)| beginning.len() <= NAMESPACE_LENGTH && is_hash(hash))
 }
 
 /// A login that a server has accepted.
@@ -113,8 +111,9 @@ mod tests {
 
     #[test]
     fn other_users_are_not_taken_for_the_operator() {
-        assert!(is_default_name("fencedlock"));
         for name in [
+            // Several teams may know its password, so it must not outlast their boundaries unnoticed.
+            COMMON_NAME,
             "fencedlock_guard",
             "fencedlock_shop",
             "fencedlock_shop_applications",
