@@ -42,6 +42,9 @@ pub(crate) fn plan(
     // Such a guard is named after the boundary `NAME-db`, and its application has the holds already.
     let is_migrated = migrated::has_guard(catalogue, lock.namespace, name);
     if !is_migrated {
+        if choices.lock.is_none() {
+            migrated::refuse_other_name(catalogue, lock.namespace, &facts.id.name, name)?;
+        }
         output.notes.extend(source.not_found.clone());
         output.notes.extend(migrated::other_locks_note(catalogue));
     }

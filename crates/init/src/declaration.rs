@@ -5,6 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use fencedlock_audit::{assess::read::object_id, inventory::Declarations};
 use fencedlock_catalog::findings::object::ObjectId;
 use fencedlock_core::api::{BoundaryType, LockClass, WriteBoundarySpec};
+use fencedlock_source::SiteDeclaration;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -62,6 +63,11 @@ impl Declaration {
 
     pub(super) fn is_external(&self) -> bool {
         self.value["spec"]["coordinator"]["external"].is_object()
+    }
+
+    /// Whether it declares calls of a lock service in the code.
+    pub(super) fn is_service_of_source(&self) -> bool {
+        self.is_external() && self.annotation(SiteDeclaration::ANNOTATION).is_some()
     }
 
     pub(super) fn annotation(&self, key: &str) -> Option<&str> {

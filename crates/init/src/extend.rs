@@ -229,7 +229,8 @@ impl<'a> Extension<'a> {
     fn epoch_check(&self, choices: &Choices) -> String {
         let id = &self.declaration.id;
         format!(
-            "test \"0$({} get fencedlock {} --namespace {} --ignore-not-found --output 'jsonpath={{.status.epoch}}')\" -le {}",
+            "epoch=$({} get fencedlock {} --namespace {} --ignore-not-found --output 'jsonpath={{.status.epoch}}') \
+             && test \"0$epoch\" -le {}",
             choices.kubectl(),
             id.name,
             id.namespace,
@@ -333,6 +334,11 @@ fn require_free_coordinator(lock: &Declaration, facts: &WorkloadFacts) -> Result
         format!("{user} uses its Lease")
     } else if lock.lease().is_some() && lock.value["status"]["grant"].is_object() {
         "its Lease has an owner".to_owned()
+    } else if lock.is_service_of_source() && !keeps_service {
+        format!(
+            "its annotation {} names calls of the present one",
+            SiteDeclaration::ANNOTATION
+        )
     } else if lock.names_other_than(&facts.id) && !keeps_service {
         format!(
             "its annotation {} names other workloads",

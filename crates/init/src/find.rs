@@ -90,6 +90,8 @@ fn fit(lock: &Declaration, facts: &WorkloadFacts, wanted: Wanted<'_>) -> Option<
 
         // `fencedlock run` must not compete with the workload's own election.
         Wanted::Command(_) if !is_local || names_only_others || facts.elects_on(lock) => None,
+        // It is another lock, which the code takes.
+        Wanted::Command(_) if lock.is_service_of_source() => None,
         Wanted::Command(_) if names_workload => {
             let awaits_fence = !lock.is_external() && facts.existing.guard_of(lock).is_none();
             Some(if awaits_fence {

@@ -25,6 +25,23 @@ pub(super) fn refuse_without_source(
     )))
 }
 
+/// Fails if the guard has the workload's name, which the code then holds, and the lock is declared under another.
+pub(super) fn refuse_other_name(
+    catalogue: Option<&Catalogue>,
+    namespace: &str,
+    workload: &str,
+    declared: &str,
+) -> Result<(), InitError> {
+    if workload == declared || !has_guard(catalogue, namespace, workload) {
+        return Ok(());
+    }
+    Err(InitError::Invalid(format!(
+        "a migration has installed the guard of {namespace}/{workload}, but the workload's FencedLock is named {declared}. \
+         If they are one lock, delete that FencedLock, and run init again with its class and purpose. Otherwise pass \
+         --lock {declared}"
+    )))
+}
+
 /// The note for a lock that has no such guard, if other locks have one. It may be one of them under another name.
 pub(super) fn other_locks_note(catalogue: Option<&Catalogue>) -> Option<String> {
     let locks = &catalogue?.migrated_locks;
@@ -70,4 +87,24 @@ pub(super) fn add_hand_over(
             lock.namespace, choices.operator_login(lock.namespace)
         ),
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_declaration_must_have_the_name_that_the_code_holds() {
+        let catalogue = Catalogue {
+            migrated_locks: vec!["shop/web".to_owned()],
+            ..Catalogue::default()
+        };
+        let check = |workload, declared| {
+            refuse_other_name(Some(&catalogue), "shop", workload, declared).is_ok()
+        };
+
+        assert!(!check("web", "web.deployment-b9w4d"));
+        assert!(check("web", "web"));
+        assert!(check("import", "import.cronjob-b9w4d"));
+    }
 }

@@ -46,6 +46,17 @@ fn external(lock: Value) -> Value {
     )
 }
 
+/// A lock service that the workload's code calls.
+fn in_the_code() -> Value {
+    let annotations =
+        json!({WORKLOADS: "Deployment/app", "fencedlock.dev/sources": "Redis:report"});
+    with(
+        external(lock("old", "")),
+        "metadata.annotations",
+        annotations,
+    )
+}
+
 fn boundary(name: &str, type_: &str) -> Value {
     let connection = json!({"secretKeyRef": {"name": "s", "key": "url"}});
     let (section, fields) = match type_ {
@@ -169,6 +180,7 @@ fn the_declaration_of_another_lock_is_left_alone() {
             new.clone(),
         ),
         (&["app"], row, new.clone()),
+        (&["app"], in_the_code(), new.clone()),
         (
             &["app"],
             external(lock("old", "")),
@@ -387,6 +399,12 @@ fn what_cannot_be_extended_gets_its_reason() {
             vec![efficient()],
             critical(),
             "--class: FencedLock shop/old is EfficiencyOnly",
+        ),
+        (
+            &["app"],
+            vec![in_the_code()],
+            named("old", postgres()),
+            "names calls of the present one",
         ),
         (
             &["app"],
