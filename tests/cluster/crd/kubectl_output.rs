@@ -310,7 +310,7 @@ mod extended {
             (
                 "fencedlock.spec",
                 &[
-                    "class <string> -required-",
+                    "There is no default, and it cannot be removed",
                     "if they would only duplicate work",
                     "At most 2^52",
                 ][..],
