@@ -613,6 +613,15 @@ async fn a_login_that_two_namespaces_share_is_reported_until_one_stops_using_it(
         "kubectl patch secret mysql -n {} -p '{secret}'",
         blue.namespace
     ));
+
+    // The former login can still change the guard, so the namespace has to accept that while the other one uses it.
+    blue.until("mysql", "a bypass", |status| {
+        json!(status.problems).to_string().contains("BypassFound")
+    })
+    .await;
+    let exempt = ["admin", "fencedlock"].map(|user| json!({"user": user, "reason": "trusted"}));
+    blue.patch_boundary("mysql", json!({"mysql": {"exemptUsers": exempt}}))
+        .await;
     for lab in [red, blue] {
         until_shared(lab, "mysql", false).await;
     }
