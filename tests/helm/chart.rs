@@ -218,7 +218,7 @@ fn the_operator_may_create_locks_only_together_with_the_policy_that_confines_it(
         .map(|part| text.contains(part));
         assert_eq!(
             has,
-            [mode != "off", mode != "off", mode == "all"],
+            [values["admission"].is_null(), mode != "off", mode == "all"],
             "{values}"
         );
 

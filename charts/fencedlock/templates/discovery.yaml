@@ -1,6 +1,6 @@
-{{- /* The permissions and the policy that confines them are in one template, so that neither exists without the other. */}}
+{{- /* The permissions and the policy that confines them are in one template, so that the permissions never exist alone. */}}
 {{- $discover := include "fencedlock.discover" . }}
-{{- if ne $discover "off" }}
+{{- if .Values.admission.enabled }}
 {{- $name := printf "%s-discovery" (include "fencedlock.name" .) }}
 {{- $account := include "fencedlock.serviceAccountName" . }}
 {{- $operator := printf "system:serviceaccount:%s:%s" .Release.Namespace $account }}
@@ -40,6 +40,7 @@ metadata:
 spec:
   policyName: {{ $name }}
   validationActions: [Deny]
+{{- if ne $discover "off" }}
 {{- range $namespace := .Values.namespaces | default (list "") }}
 {{- $kind := ternary "ClusterRole" "Role" (eq $namespace "") }}
 ---
@@ -91,5 +92,6 @@ subjects:
 - kind: ServiceAccount
   name: {{ $account }}
   namespace: {{ $.Release.Namespace }}
+{{- end }}
 {{- end }}
 {{- end }}
