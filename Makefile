@@ -62,7 +62,7 @@ help: ## list the commands
 deps: ## install the system packages that the tests need; without root, print the command
 	@hack/setup/deps.sh
 
-demo: ## audit the examples, then fence stalled workers on a real control plane; KEEP=1 leaves it running
+demo: ## list the locks of a cluster, audit the examples, then fence stalled workers on a real control plane; KEEP=1 leaves it running
 	@hack/demo/build.sh
 	@hack/demo/stories.sh
 

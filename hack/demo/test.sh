@@ -68,8 +68,8 @@ interrupted 2 'takes the lock' true
 KEEP=1 interrupted 3 'export KUBECONFIG=' kept
 
 wait "$complete" || fail "the demo failed"
-grep -m 1 -A 1 '^NAME ' "$tmp/out1" | grep -Eq '^payouts.cronjob-\w+ +Unclassified' || fail "the demo did not begin with the locks that it found"
-for row in 'payouts.cronjob-\w+ +CorrectnessCritical +Unenforced' '^error\[critical-lock-without-boundary\]' \
+grep -m 1 -A 1 '^NAME ' "$tmp/out1" | grep -Eq '^payouts-\w+ +Unclassified' || fail "the demo did not begin with the locks that it found"
+for row in 'payouts-\w+ +CorrectnessCritical +Unenforced' '^error\[critical-lock-without-boundary\]' \
   'cache-rebuild +EfficiencyOnly +NotRequired' 'card-charges +CorrectnessCritical +RiskAccepted' \
   'ledger-import +CorrectnessCritical +Unproven +No +Observing' '1\. SecretForbidden at write boundary ledger-db' \
   '^kubectl create rolebinding .*--serviceaccount=fencedlock:fencedlock' 'ledger-db +ledger-import +Postgres +Enforce +Proven' \

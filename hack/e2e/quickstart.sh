@@ -5,7 +5,7 @@
 # usage: quickstart_blocks LANGUAGE
 quickstart_blocks() { awk -v start="\`\`\`$1" '/^```/ { is_wanted = $0 == start; next } is_wanted' docs/quickstart.md; }
 # Removes what differs between runs: ages, the widths of columns, and the random suffixes of names. A line … stands for omitted ones.
-comparable() { sed -E '/^…$/d; s/\b([0-9]+[ms])+\b/AGE/g; s/(worker-[ab])_[^ ]+/\1/g; s/([.](lease|cronjob))-\w+/\1/; s/ +/ /g; s/ $//'; }
+comparable() { sed -E '/^…$/d; s/\b([0-9]+[ms])+\b/AGE/g; s/(worker-[ab])_[^ ]+/\1/g; s/^(cache|report)-\w{5} /\1-SUFFIX /; s/ +/ /g; s/ $//'; }
 
 test_quickstart() {
   local missing

@@ -463,7 +463,7 @@ async fn the_row_of_a_deleted_lock_does_not_keep_its_guard_closed() {
     lab.share_secret(&db).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     let operator = discovery::start(&lab, Discovery::All, &[&lab.namespace]).await;
-    let [lock] = discovery::until_rows(&lab, ["a.lease"]).await;
+    let [lock] = discovery::until_rows(&lab, ["Lease/a"]).await;
 
     let mut spec = opening(boundary(&db, "Enforce"));
     spec["lockRef"]["name"] = json!(lock);
@@ -478,7 +478,7 @@ async fn the_row_of_a_deleted_lock_does_not_keep_its_guard_closed() {
     assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
 
     kubectl(&lab, &["delete", "fencedlock", &lock]);
-    discovery::until_rows(&lab, ["a.lease"]).await;
+    discovery::until_rows(&lab, ["Lease/a"]).await;
     until_result(&unclaimed, "ok").await;
     until_reported(&lab, &operator, 0).await;
 }

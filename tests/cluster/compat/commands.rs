@@ -88,7 +88,7 @@ async fn the_last_releases_worker_runs_beside_a_row() {
         .await;
 
     let _operator = cluster.operator(newer, "current").await;
-    discovery::until_rows(&cluster.lab, ["undeclared.lease"]).await;
+    discovery::until_rows(&cluster.lab, ["Lease/undeclared"]).await;
 
     let mut worker = cluster.worker(older);
     cluster

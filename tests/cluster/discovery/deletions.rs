@@ -58,7 +58,7 @@ async fn a_deleted_critical_lock_is_a_problem_only_while_its_workload_runs() {
     }
 
     kubectl(&lab, &["delete", "fencedlocks", "--all"]);
-    let [cache, payouts] = until_rows(&lab, ["cache.lease", "payouts.lease"]).await;
+    let [cache, payouts] = until_rows(&lab, ["Lease/cache", "Lease/payouts"]).await;
     until_alerting(&lab, &operator, &payouts, true).await;
     until_alerting(&lab, &operator, &cache, false).await;
     assert!(kubectl(&lab, &["get", "fencedlock", &payouts]).contains(" CriticalLockDeleted "));
@@ -71,7 +71,7 @@ async fn a_deleted_critical_lock_is_a_problem_only_while_its_workload_runs() {
 
     // Nor does it go when somebody deletes the row.
     kubectl(&lab, &["delete", "fencedlock", &payouts]);
-    let [_, payouts] = until_rows(&lab, ["cache.lease", "payouts.lease"]).await;
+    let [_, payouts] = until_rows(&lab, ["Lease/cache", "Lease/payouts"]).await;
     until_alerting(&lab, &operator, &payouts, true).await;
 
     // An uninstalled application leaves its Lease behind.
@@ -99,7 +99,7 @@ async fn a_lock_that_only_its_declaration_showed_returns_unless_its_workload_wen
         ],
     );
     until_scanned(&lab).await;
-    let [row] = until_rows(&lab, ["stays.deployment"]).await;
+    let [row] = until_rows(&lab, ["Deployment/stays"]).await;
     until_alerting(&lab, &operator, &row, true).await;
 
     // Another lock does not take its place, even with its name and its workload.
@@ -116,16 +116,40 @@ async fn a_lock_that_only_its_declaration_showed_returns_unless_its_workload_wen
 }
 
 #[tokio::test]
+async fn a_singleton_that_took_a_lease_returns_as_one_row() {
+    let lab = Lab::new().await;
+    apply(&lab, &singleton("invoice"));
+    let _operator = discover_all(&lab).await;
+    let [name] = until_rows(&lab, ["CronJob/invoice"]).await;
+    classify(&lab, &name, "CorrectnessCritical");
+    hold(&lab, "invoice.cronjob").await;
+    lab.until_active(&name, 1, "web-0").await;
+
+    kubectl(&lab, &["delete", "fencedlock", &name]);
+    until_scanned(&lab).await;
+    until_scanned(&lab).await;
+    let [row] = until_rows(&lab, ["Lease/invoice.cronjob"]).await;
+    assert_eq!(
+        status(&lab, &row).await.workload.unwrap(),
+        "CronJob/invoice"
+    );
+
+    classify(&lab, &row, "CorrectnessCritical");
+    until_scanned(&lab).await;
+    assert_eq!(rows(&lab).await, []);
+}
+
+#[tokio::test]
 async fn a_former_row_can_be_restored_as_a_declaration() {
     let lab = Lab::new().await;
     hold(&lab, "payouts").await;
     let _operator = discover_all(&lab).await;
-    let [name] = until_rows(&lab, ["payouts.lease"]).await;
+    let [name] = until_rows(&lab, ["Lease/payouts"]).await;
     classify(&lab, &name, "CorrectnessCritical");
     let saved = lab.until_active(&name, 1, "web-0").await;
 
     kubectl(&lab, &["delete", "fencedlock", &name]);
-    until_rows(&lab, ["payouts.lease"]).await;
+    until_rows(&lab, ["Lease/payouts"]).await;
     lab.declare_spec(&name, json!(saved.spec)).await;
     until_rows(&lab, []).await;
 }

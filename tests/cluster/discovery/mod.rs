@@ -96,16 +96,11 @@ async fn rows(lab: &Lab) -> Vec<FencedLock> {
     locks
 }
 
-/// A row's name without its random suffix.
-fn short_name(row: &FencedLock) -> &str {
-    row.metadata
-        .generate_name
-        .as_ref()
-        .unwrap()
-        .trim_end_matches('-')
+fn discovered(row: &FencedLock) -> &str {
+    row.spec.discovered.as_ref().unwrap()
 }
 
-/// Waits until the namespace has exactly these rows, each with its verdict. Returns their whole names.
+/// Waits until the namespace has rows with a verdict for exactly these objects. Returns the names of the rows.
 pub async fn until_rows<const N: usize>(lab: &Lab, expected: [&str; N]) -> [String; N] {
     let has_verdict = |row: &FencedLock| {
         row.status.as_ref().and_then(|status| status.verdict) == Some(Verdict::Unclassified)
@@ -114,7 +109,7 @@ pub async fn until_rows<const N: usize>(lab: &Lab, expected: [&str; N]) -> [Stri
     eventually(&format!("the rows {expected:?}"), async || {
         let rows = rows(lab).await;
         let names: Vec<_> = rows.iter().map(ResourceExt::name_any).collect();
-        if rows.iter().map(short_name).eq(expected) && rows.iter().all(has_verdict) {
+        if rows.iter().map(discovered).eq(expected) && rows.iter().all(has_verdict) {
             names.try_into()
         } else {
             Err(names)

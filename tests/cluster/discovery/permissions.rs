@@ -105,10 +105,10 @@ async fn without_the_permission_to_read_pods_only_leases_are_listed() {
     apply(&lab, &singleton("report"));
     hold(&lab, "first").await;
     let _operator = start(&lab, Discovery::Leases, &[&lab.namespace]).await;
-    until_rows(&lab, ["first.lease"]).await;
+    until_rows(&lab, ["Lease/first"]).await;
 
     hold(&lab, "second").await;
-    until_rows(&lab, ["first.lease", "second.lease"]).await;
+    until_rows(&lab, ["Lease/first", "Lease/second"]).await;
     let requests = lab.plane.requests_of(&lab.operator_user());
     let resources: BTreeSet<_> = requests
         .iter()
@@ -155,19 +155,19 @@ async fn a_namespace_that_refuses_rows_is_reported_and_the_others_continue() {
     for each in [&full, &forbidden, &lab] {
         hold(each, "deploy").await;
     }
-    until_rows(&lab, ["deploy.lease"]).await;
-    until_rows(&full, ["deploy.lease"]).await;
+    until_rows(&lab, ["Lease/deploy"]).await;
+    until_rows(&full, ["Lease/deploy"]).await;
 
     // A second row would take more than half of the quota.
     hold(&full, "later").await;
     until_failures(&operator, 2).await;
-    let note = full.until_event("DiscoveryFailed", "later.lease").await;
+    let note = full.until_event("DiscoveryFailed", "later").await;
     assert!(note.contains("is 1 in this namespace"), "{note}");
 
     kubectl(&full, &["delete", "quota", "locks"]);
     install(&lab, Discovery::All, &namespaces);
-    until_rows(&full, ["deploy.lease", "later.lease"]).await;
-    until_rows(&forbidden, ["deploy.lease"]).await;
+    until_rows(&full, ["Lease/deploy", "Lease/later"]).await;
+    until_rows(&forbidden, ["Lease/deploy"]).await;
     until_failures(&operator, 0).await;
 }
 
@@ -198,7 +198,7 @@ async fn oversized_input_is_reported_and_hides_no_other_lock() {
     apply(&lab, &singleton("report"));
 
     let operator = discover_all(&lab).await;
-    until_rows(&lab, ["a.lease", "report.cronjob"]).await;
+    until_rows(&lab, ["Lease/a", "CronJob/report"]).await;
     until_failures(&operator, 1).await;
 
     kubectl(&lab, &["delete", "configmap", "huge"]);

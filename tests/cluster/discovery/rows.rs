@@ -56,10 +56,10 @@ async fn create_applications(lab: &Lab) {
 }
 
 const ROWS: [&str; 4] = [
-    "configured.deployment",
-    "deploy.lease",
-    "import.deployment",
-    "report.cronjob",
+    "Deployment/configured",
+    "Lease/deploy",
+    "Deployment/import",
+    "CronJob/report",
 ];
 
 #[tokio::test]
@@ -180,7 +180,7 @@ async fn a_row_goes_with_its_lock_or_with_a_declaration() {
         ],
     );
     hold(&lab, "later").await;
-    until_rows(&lab, ["later.lease"]).await;
+    until_rows(&lab, ["Lease/later"]).await;
 
     lab.lease("later").delete().await;
     until_rows(&lab, []).await;
@@ -192,7 +192,7 @@ async fn one_patch_makes_a_row_the_teams_own() {
     hold(&lab, "deploy").await;
     apply(&lab, &singleton("report"));
     let _operator = discover_all(&lab).await;
-    let [lease, job] = until_rows(&lab, ["deploy.lease", "report.cronjob"]).await;
+    let [lease, job] = until_rows(&lab, ["Lease/deploy", "CronJob/report"]).await;
 
     for command in [
         &["run", "--lock", &lease, "--", "true"][..],

@@ -134,6 +134,9 @@ impl DetectedLock {
                     describe_container(container)
                 )
             }
+            single @ LockMechanism::Single(_) => {
+                format!("it relies on running alone, as a {single}")
+            }
             other => format!("it is a {other}"),
         }
     }

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 
 use super::{
     scan::Scan,
-    source::{Found, Source, recorded_deletion},
+    source::{Found, Source, own_workloads, recorded_deletion},
 };
 use crate::{objects::key::ObjectKey, state::discovery::Deletion};
 
@@ -92,6 +92,7 @@ pub(super) fn plan(facts: &Facts<'_>) -> Plan {
             .map(|(source, found)| (source.new_row(&found), found)),
     );
 
+    merge_singletons(&mut wanted, &mut plan);
     fit_into_limits(wanted, facts, &mut plan);
     plan
 }
@@ -130,11 +131,9 @@ fn add_deleted(deletion: &Deletion, facts: &Facts<'_>, undeclared: &mut BTreeMap
     let (namespace, deleted) = (deletion.key.namespace(), &deletion.record);
     let external = deletion.external.as_ref();
 
-    // A team must not be able to put a row into another namespace.
-    let workloads: Vec<_> = Declarations::workload_keys(namespace, deleted.workloads.as_deref())
-        .filter(|(its_namespace, ..)| its_namespace == namespace)
+    let workloads: Vec<_> = own_workloads(namespace, deleted)
+        .map(|(_, key)| key)
         .collect();
-
     let was_covered = |source: &&Source| {
         source.namespace == namespace
             && match source.workload() {
@@ -190,6 +189,27 @@ fn is_uncovered(workload: &WorkloadKey, deleted: &DeletedLock, facts: &Facts<'_>
 fn is_alarming(found: &Found, facts: &Facts<'_>) -> bool {
     let deleted = found.deleted.as_ref();
     deleted.is_some_and(|deleted| deleted.is_recent_and_critical(facts.now))
+}
+
+/// A deleted declaration has shown that a singleton and a Lease are one lock, so only the Lease keeps a row.
+fn merge_singletons(wanted: &mut Vec<(FencedLock, Found)>, plan: &mut Plan) {
+    let mut on_leases = HashSet::new();
+    for (row, found) in wanted.iter() {
+        let source = Source::of_row(row);
+        if let (Some(_), Some(deleted)) = (source.lease(), &found.deleted) {
+            on_leases.extend(own_workloads(&source.namespace, deleted).map(|(_, key)| key));
+        }
+    }
+
+    let merged = wanted.extract_if(.., |(row, _)| {
+        let workload = Source::of_row(row).workload();
+        row.spec.coordinator.lease.is_some() && workload.is_some_and(|key| on_leases.contains(&key))
+    });
+    plan.delete.extend(
+        merged
+            .map(|(row, _)| row)
+            .filter(|row| row.metadata.name.is_some()),
+    );
 }
 
 /// Rows take at most half of what the declarations leave of a quota, so that there is room for the next one.

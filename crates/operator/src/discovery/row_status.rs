@@ -48,11 +48,15 @@ pub(super) fn next_status(
             .workload
             .as_deref()
             .map(|name| shorten(&printable(name), MAX_WORKLOAD_CHARS))
-            .or_else(|| before.workload.clone()),
+            .or_else(|| before.workload.clone())
+            .or_else(|| annotated_workload(row)),
         None => Some(source.object.clone()),
     };
 
-    let unclassified = unclassified(row, &source, found, workload.as_deref());
+    let is_gone = |workload| scan.is_some_and(|scan| scan.lacks(&workload));
+    let is_abandoned = !lease.is_renewed
+        && Declarations::workload_keys(&source.namespace, workload.as_deref()).any(is_gone);
+    let unclassified = unclassified(row, &source, found, workload.as_deref(), is_abandoned);
     let deletion = found.deleted.as_ref().filter(|deleted| {
         deleted.is_recent_and_critical(now) && is_running(&source, deleted, lease, scan)
     });
@@ -85,6 +89,16 @@ pub(super) fn next_status(
         deleted_lock: found.deleted.clone(),
         ..FencedLockStatus::default()
     }
+}
+
+/// The first workload of the deleted declaration that a Lease's row stands for.
+fn annotated_workload(row: &FencedLock) -> Option<String> {
+    let first = row
+        .annotations()
+        .get(Declarations::ANNOTATION)?
+        .split(',')
+        .next()?;
+    Some(shorten(&printable(first), MAX_WORKLOAD_CHARS))
 }
 
 fn reason(source: &Source) -> Reason {
@@ -122,12 +136,19 @@ fn unclassified(
     source: &Source,
     found: &Found,
     workload: Option<&str>,
+    is_abandoned: bool,
 ) -> Problem {
     let evidence = match (source.lease(), &found.deleted) {
         (Some(lease), _) => {
             let user = workload.or_else(|| catalog().application_for_lease(lease));
             let user = user.map_or_default(|user| format!(" of {user}"));
-            format!("Lease {lease}{user} is a lock")
+            if is_abandoned {
+                format!(
+                    "Lease {lease}{user} has outlived that workload: delete the Lease, unless it is still a lock"
+                )
+            } else {
+                format!("Lease {lease}{user} is a lock")
+            }
         }
         (None, Some(deleted)) if found.evidence.is_empty() => {
             format!(
@@ -156,7 +177,8 @@ fn unclassified(
 
 fn critical_lock_deleted(deleted: &DeletedLock) -> Problem {
     let message = format!(
-        "the critical FencedLock {} was deleted at {}, and its workload still runs: declare it again, or give this lock a class",
+        "the critical FencedLock {} was deleted at {}, and its workload still runs: apply its declaration again, because \
+         its workers and boundaries refer to it by name",
         deleted.name, deleted.at.0
     );
     Problem::new(Reason::CriticalLockDeleted, message)

@@ -11,8 +11,8 @@ use kube::{ResourceExt, api::ObjectMeta};
 
 use crate::objects::key::ObjectKey;
 
-/// With the longest kind and the API server's suffix, a row's name has 63 characters.
-const MAX_NAME_PREFIX: usize = 45;
+/// It leaves room in 63 characters for the API server's suffix, and for those that `init` adds.
+const MAX_NAME_PREFIX: usize = 40;
 
 /// An undeclared lock. A row's name does not identify it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,16 +73,26 @@ impl Source {
             .filter(|_| self.lease().is_none())
     }
 
-    /// A name such as `report.cronjob`, with which the row's name begins.
-    pub(super) fn short_name(&self) -> String {
-        let (kind, name) = self.object.split_once('/').unwrap_or_default();
+    /// The name of the Lease or the workload, with which the row's name begins.
+    pub(super) fn short_name(&self) -> &str {
+        let (_, name) = self.object.split_once('/').unwrap_or_default();
         let prefix = name.get(..MAX_NAME_PREFIX).unwrap_or(name);
+        prefix.trim_end_matches(['.', '-'])
+    }
 
-        format!(
-            "{}.{}",
-            prefix.trim_end_matches(['.', '-']),
-            kind.to_ascii_lowercase()
-        )
+    fn coordinator(&self, found: &Found) -> Coordinator {
+        if let Some(external) = &found.external {
+            return external.clone().into();
+        }
+
+        // A singleton has no Lease yet. `fencedlock run` would create this one, which the workload's own election does not use.
+        let (kind, _) = self.object.split_once('/').unwrap_or_default();
+        let new_lease = format!("{}.{}", self.short_name(), kind.to_ascii_lowercase());
+        let former_lease = found
+            .deleted
+            .as_ref()
+            .and_then(|deleted| deleted.lease.as_deref());
+        Coordinator::of_lease(self.lease().or(former_lease).unwrap_or(&new_lease))
     }
 
     /// The row to create. The API server adds a random suffix to its name: a former row may come back as a declaration,
@@ -90,27 +100,26 @@ impl Source {
     ///
     /// A row has no owner reference, because the garbage collector would also delete the declaration that it becomes.
     pub(super) fn new_row(&self, found: &Found) -> FencedLock {
-        let name = self.short_name();
-        let former_lease = found
-            .deleted
-            .as_ref()
-            .and_then(|deleted| deleted.lease.as_deref());
-        let coordinator = match &found.external {
-            Some(external) => external.clone().into(),
-            // A singleton has no Lease yet. `fencedlock run` would create this one.
-            None => Coordinator::of_lease(self.lease().or(former_lease).unwrap_or(&name)),
+        let workloads = match (self.lease(), &found.deleted) {
+            (None, _) => self.object.clone(),
+            (Some(_), None) => String::new(),
+            (Some(_), Some(deleted)) => {
+                Vec::from_iter(own_workloads(&self.namespace, deleted).map(|(entry, _)| entry))
+                    .join(",")
+            }
         };
-        let workloads = [(Declarations::ANNOTATION.to_owned(), self.object.clone())];
+        let annotation =
+            (!workloads.is_empty()).then(|| (Declarations::ANNOTATION.to_owned(), workloads));
 
         FencedLock {
             metadata: ObjectMeta {
-                generate_name: Some(format!("{name}-")),
+                generate_name: Some(format!("{}-", self.short_name())),
                 namespace: Some(self.namespace.clone()),
                 labels: Some(found.labels.clone()),
-                annotations: self.lease().is_none().then(|| workloads.into()),
+                annotations: Some(annotation.into_iter().collect()),
                 ..ObjectMeta::default()
             },
-            spec: FencedLockSpec::discovered(&self.object, coordinator),
+            spec: FencedLockSpec::discovered(&self.object, self.coordinator(found)),
             status: None,
         }
     }
@@ -118,4 +127,22 @@ impl Source {
 
 pub(super) fn recorded_deletion(row: &FencedLock) -> Option<&DeletedLock> {
     row.status.as_ref()?.deleted_lock.as_ref()
+}
+
+/// The workloads of a deleted lock, each as it was written and as a key. Those in another namespace are left out, because a team
+/// must not be able to put a row there.
+pub(super) fn own_workloads<'a>(
+    namespace: &'a str,
+    deleted: &'a DeletedLock,
+) -> impl Iterator<Item = (&'a str, WorkloadKey)> {
+    let entries = deleted.workloads.iter().flat_map(|names| names.split(','));
+
+    entries
+        .filter_map(|entry| {
+            Some((
+                entry.trim(),
+                Declarations::workload_keys(namespace, Some(entry)).next()?,
+            ))
+        })
+        .filter(move |(_, (its_namespace, ..))| its_namespace == namespace)
 }

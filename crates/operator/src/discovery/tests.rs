@@ -121,12 +121,12 @@ fn described(rows: &[(FencedLock, Found)]) -> Vec<String> {
 
 #[test]
 fn the_name_of_a_row_stays_valid_when_it_is_shortened() {
-    let name = format!("{}.{}", "a".repeat(44), "b".repeat(200));
+    let name = format!("{}.{}", "a".repeat(39), "b".repeat(200));
     let row = Source::of_lease(&ObjectKey::new("shop", &name)).new_row(&Found::default());
 
     assert_eq!(
         row.metadata.generate_name,
-        Some(format!("{}.lease-", "a".repeat(44)))
+        Some(format!("{}-", "a".repeat(39)))
     );
 }
 
@@ -136,6 +136,33 @@ fn a_deleted_lock_returns_only_in_its_namespace_with_the_labels_that_route_its_a
 
     assert_eq!(described(&plan.create), ["shop/Deployment/payouts"]);
     assert_eq!(json!(plan.create[0].0.labels()), json!({"team": "books"}));
+}
+
+#[test]
+fn a_lease_that_outlives_its_workload_says_so() {
+    let mut world = World::after_deletion();
+    world.leases.push(ObjectKey::new("shop", "payouts"));
+    world.create_rows();
+    let is_abandoned = |world: &World, is_renewed| {
+        let (row, found) = &world.plan().keep[0];
+        let lease = LeaseUse {
+            workload: None,
+            is_renewed,
+        };
+        let status = next_status(row, found, &lease, world.scan.as_ref(), START);
+        status
+            .problems
+            .last()
+            .unwrap()
+            .message
+            .contains("has outlived")
+    };
+
+    assert!(!is_abandoned(&world, false));
+    for workload in world.scan.as_mut().unwrap().sought.values_mut() {
+        *workload = None;
+    }
+    assert!(is_abandoned(&world, false) && !is_abandoned(&world, true));
 }
 
 #[test]

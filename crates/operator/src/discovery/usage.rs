@@ -115,9 +115,14 @@ pub(super) fn sought(
     for row in rows {
         let source = Source::of_row(row);
         let workloads = recorded_deletion(row).and_then(|deleted| deleted.workloads.as_deref());
-        sought.extend(
-            Declarations::workload_keys(&source.namespace, workloads).chain(source.workload()),
-        );
+        let shown = row
+            .status
+            .as_ref()
+            .and_then(|status| status.workload.as_deref());
+        for names in [workloads, shown] {
+            sought.extend(Declarations::workload_keys(&source.namespace, names));
+        }
+        sought.extend(source.workload());
     }
 
     sought

@@ -136,7 +136,12 @@ async fn create(
     let source = Source::of_row(row);
     let api = Api::<FencedLock>::namespaced(shard.client.clone(), &source.namespace);
 
-    match api.create(&PostParams::default(), row).await {
+    let params = PostParams {
+        field_manager: Some("fencedlock".to_owned()),
+        ..PostParams::default()
+    };
+
+    match api.create(&params, row).await {
         Ok(created) => Ok(Some(created)),
         Err(kube::Error::Api(status)) if is_namespace_gone(&status) => Ok(None),
         // A quota and a policy answer with 403 too, and only their message says what to do.
@@ -154,7 +159,7 @@ async fn create(
             })
         }
         Err(error) => {
-            Err(request("create", &source.namespace, &source.short_name()).classify(&error))
+            Err(request("create", &source.namespace, source.short_name()).classify(&error))
         }
     }
 }
@@ -162,7 +167,7 @@ async fn create(
 /// Tells the namespace's team that a lock has no row. Best effort: the log and the metric show the failure too.
 async fn report_omission(shard: &Shard, row: &FencedLock, cause: &str) {
     let source = Source::of_row(row);
-    let mut regarding = FencedLock::new(&source.short_name(), row.spec.clone());
+    let mut regarding = FencedLock::new(source.short_name(), row.spec.clone());
     regarding.metadata.namespace = Some(source.namespace);
 
     let event = EventDraft {
