@@ -160,7 +160,10 @@ mod extended {
             &lab,
             "status fl/report -o wide",
             0,
-            &["VALID UNTIL MESSAGE", "no write boundary is registered"],
+            &[
+                "VALID UNTIL WORKLOAD MESSAGE",
+                "no write boundary is registered",
+            ],
         );
         let yaml = command(&lab, "status wb/mail -o yaml")
             .output()
@@ -242,8 +245,10 @@ mod extended {
             "rbac",
             "admission",
             "deletion-warnings",
+            "discovery",
             "downgrade-warning",
             "guard",
+            "protection",
         ];
         let install = || lab.apply_templates("fencedlock", &templates, &[&namespaces]);
         install();
