@@ -8,9 +8,8 @@ use super::installation::{Installation, NAMESPACE, last_release_files};
 use crate::discovery;
 
 /// The commands that leave the lock's owner alone, each with a part of its output.
-const HARMLESS_COMMANDS: [(&str, &str); 7] = [
+const HARMLESS_COMMANDS: [(&str, &str); 6] = [
     ("version", env!("CARGO_PKG_VERSION")),
-    ("check", "Permissions"),
     ("status", "Enforced"),
     ("status wb/db", "Proven"),
     ("status a --output json", "Enforced"),
@@ -44,6 +43,13 @@ async fn the_last_releases_worker_and_commands_work_with_this_operator() {
         let output = succeed(&cluster, older, command).await;
         assert!(output.contains(expected), "fencedlock {command}: {output}");
     }
+
+    // It expects a CRD that requires a class. The changelog says so.
+    let (code, output) = cluster.cli(older, &["check"]).await;
+    assert!(
+        code == 1 && output.contains("(1 of required)") && output.contains("Found 1 fault."),
+        "{output}"
+    );
 
     // The lock has neither counts nor a missing standby.
     for command in ["reset-counts a", "forget-standby a"] {
