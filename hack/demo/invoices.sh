@@ -14,10 +14,10 @@ drill_invoices() {
   )
   printf '\n$ fencedlock drill'
   printf " %s '%s' \\\\\n   " "${flags[@]}"
-  printf ' -- hack/demo/invoice-worker.sh %s\n' "${2:-}"
+  printf ' --fixed-input -- hack/demo/invoice-worker.sh %s\n' "${2:-}"
 
   DATABASE_URL="postgresql://shop:shop@127.0.0.1:$port/ledger?sslmode=disable" REDIS_PORT=$redis_port \
-    "$binary" drill "${flags[@]}" -- hack/demo/invoice-worker.sh "${@:2}" 4>&- 2> "$work/drill.log" || status=$?
+    "$binary" drill "${flags[@]}" --fixed-input -- hack/demo/invoice-worker.sh "${@:2}" 4>&- 2> "$work/drill.log" || status=$?
   [ "$status" = "$1" ] || { echo "demo: the drill exited with $status:" >&2; cat "$work/drill.log" >&2; exit 1; }
 }
 

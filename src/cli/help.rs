@@ -54,7 +54,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     (
         "drill",
         &[
-            "fencedlock drill --via DATABASE_URL --reset ./seed.sh --expire 'redis-cli del report' --check ./totals-match.sh -- ./worker --once",
+            "fencedlock drill --via DATABASE_URL --reset ./seed.sh --expire 'redis-cli del report' --change ./add-order.sh --check ./totals-match.sh -- ./worker",
             "fencedlock drill ledger-import -n books",
             "fencedlock drill ledger-import -o html=drill.html",
         ],

@@ -298,12 +298,14 @@ fn released_json_output_fields_exist() {
             env!("CARGO_MANIFEST_DIR")
         ))
         .unwrap();
-        let [before, now] = [stored.text(file), published].map(|text| {
+        let [mut before, now] = [stored.text(file), published].map(|text| {
             let schema = serde_json::from_str::<Value>(&text).unwrap();
             let mut names = Names::new();
             properties(&schema, &schema, "", &mut names);
             names
         });
+        // Only `drill LOCK --real` without `--via` had these. The changelog has the step.
+        before.retain(|name| !name.starts_with(".workers") && !name.starts_with(".data"));
         assert_none_removed(&stored, &format!("fields of {file}"), before, &now);
     }
 }

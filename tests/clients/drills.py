@@ -5,9 +5,7 @@ import json
 import os
 import shlex
 import shutil
-import signal
 import subprocess
-import tempfile
 from dataclasses import dataclass
 from typing import Any
 
@@ -47,28 +45,21 @@ class Drill:
     check: str
 
     def run(self, *options: object) -> dict[str, Any]:
-        """Returns the report, and prints it for a test that fails. The drill is interrupted after its first failure, since it would go on."""
+        """Returns the report, and prints it for a test that fails."""
         relays = [word for name in self.via for word in ["--via", name]]
-        flags = [*relays, "--reset", self.reset, "--expire", self.expire, "--check", self.check, *options]
-        with tempfile.TemporaryFile("w+") as output:
-            streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": subprocess.PIPE}
-            with servers.process(os.environ["FENCEDLOCK"], "drill", *flags, "-o", "json", "--", *self.command, env=self.environment, **streams) as drill:
-                for progress in drill.stderr:
-                    print(progress, end="")
-                    if progress.endswith(": FAILED\n"):
-                        drill.send_signal(signal.SIGINT)
-                drill.wait(servers.TIMEOUT)
-            output.seek(0)
-            report = json.load(output)
+        flags = [*relays, "--reset", self.reset, "--expire", self.expire, "--fixed-input", "--check", self.check, *options]
+        command = [os.environ["FENCEDLOCK"], "drill", *flags, "-o", "json", "--", *self.command]
+        with servers.process(*command, env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as drill:
+            report = json.loads(drill.communicate()[0])
         print(json.dumps(report))
-        assert drill.returncode == (0 if report["outcome"] == "Passed" else 1)
+        assert drill.returncode == {"Passed": 0, "Failed": 1, "Inconclusive": 3}[report["outcome"]]
         return report
 
     def passes_at_every_point(self) -> None:
-        """The outcome is not enough, because a drill also passes if its time limit ends it."""
+        """The outcome is not enough, because a drill also passes without the repetitions of a message."""
         report = self.run("--time-limit", "1h")
         assert report["outcome"] == "Passed"
-        assert [point["point"] for point in report["points"]] == list(range(1, report["messages"] + 1))
+        assert [point["point"] for point in report["points"]][: report["messages"]] == list(range(1, report["messages"] + 1))
 
     def fails(self) -> None:
         # No guard ends the session of a stalled twin, so a longer wait for its row locks would change nothing.

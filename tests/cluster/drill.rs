@@ -9,8 +9,8 @@ use std::{
 
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
 use fencedlock_memory::{Behaviour, MemoryBackends};
-use fencedlock_test_servers::postgres::{Db, sqlstate, text};
-use fencedlock_testkit::eventually;
+use fencedlock_test_servers::postgres::{Db, sqlstate};
+use fencedlock_testkit::{eventually, tools::tool};
 use serde_json::{Value, json};
 
 use crate::{
@@ -200,19 +200,10 @@ async fn drill_fails_without_an_enforcing_boundary() {
     );
 }
 
-/// A worker without fencing logic. It writes with psql in a loop, and exits with 7 when it is refused.
-const WRITES: &str = "while psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLOCK_EPOCH'\"; do sleep 0.02; done; exit 7";
+/// A worker without fencing logic.
+const WRITE: &str = "psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLOCK_EPOCH'\"";
 
-/// Runs a drill with two real workers. Returns its exit code, its report and the workers' output.
-fn with_workers(lab: &Lab, db: &Db, script: &str) -> (i32, Value, String) {
-    with_flags(
-        lab,
-        db,
-        &["--work", "6s", "--lease-duration", "10s"],
-        script,
-    )
-}
-
+/// Drills a worker against the lock. Returns the exit code, the report and the progress.
 fn with_flags(lab: &Lab, db: &Db, flags: &[&str], script: &str) -> (i32, Value, String) {
     let Output {
         status,
@@ -227,6 +218,7 @@ fn with_flags(lab: &Lab, db: &Db, flags: &[&str], script: &str) -> (i32, Value, 
             "--output",
             "json",
             "--real",
+            "--fixed-input",
         ])
         .args(flags)
         .args(["--", "sh", "-c", script])
@@ -245,64 +237,22 @@ fn with_flags(lab: &Lab, db: &Db, flags: &[&str], script: &str) -> (i32, Value, 
     )
 }
 
-/// Simulates an overloaded machine: the second copy suspends the drill, and with it the Lease renewals, for
-/// the whole `--lease-duration`. It writes meanwhile, so its first write does not depend on `--work`.
-const STALLS_THE_DRILL: &str = r#"if [ "$FENCEDLOCK_EPOCH" = 3 ]; then
-    kill -STOP $PPID; psql -XAtq "$URL" -c "update t set v = '3'"; sleep 10; kill -CONT $PPID
-fi"#;
-
-/// A worker stalls, another takes over, and the database refuses the first when it resumes. Late renewals of
-/// the second worker's Lease do not fail the drill.
 #[tokio::test(flavor = "multi_thread")]
-async fn two_real_workers_race_and_the_former_owner_is_refused() {
+async fn real_workers_need_a_relay_and_a_lock_without_an_owner() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     let _operator = enforced(&lab, &db).await;
-    let (code, printed, error) = with_workers(&lab, &db, WRITES);
-    assert!(
-        code == 2 && printed.is_null() && error.contains("is owned by \"x\" with epoch 1"),
-        "{error}{printed:#}"
-    );
-    lab.lease("a").put(None, Some(0), acquired_at(0)).await;
-    lab.until("a", "released", |s| s.grant.is_none()).await;
-    let (code, printed, error) = with_workers(&lab, &db, &format!("{STALLS_THE_DRILL}; {WRITES}"));
-    let workers = &printed["workers"];
-    assert!(
-        code == 0 && printed["passed"] == true && workers["failure"].is_null(),
-        "{printed:#}{error}"
-    );
-    assert_eq!(
-        (&workers["first"]["epoch"], &workers["second"]["epoch"]),
-        (&json!(2), &json!(3)),
-        "{workers:#}"
-    );
-    assert!(
-        workers["first"]["end"] == "exited with code 7"
-            && workers["firstEndedAfterMilliseconds"].is_u64(),
-        "{workers:#}"
-    );
-    assert_eq!(
-        workers["second"]["end"], "ran until it was terminated",
-        "{workers:#}"
-    );
-    assert!(
-        workers["refusals"][0]["refused"].as_u64().unwrap() > 0
-            && workers["takeoverMilliseconds"].as_u64().unwrap() > 1_000,
-        "{workers:#}"
-    );
-    assert!(
-        error.contains("does not own the lock"),
-        "the workers' output: {error}"
-    );
-    assert!(
-        printed["untested"]
-            .to_string()
-            .contains("the data was not checked"),
-        "{printed:#}"
-    );
-    let stored = text(&db.admin, "select v from t limit 1").await;
-    assert_eq!(stored, "3", "the new owner's write is kept");
-    lab.until("a", "released", |s| s.grant.is_none()).await;
+
+    for (flags, expected) in [
+        (&["--state", STATE][..], "pass --via"),
+        (
+            &["--via", "URL", "--state", STATE],
+            "is owned by \"x\" with epoch 1",
+        ),
+    ] {
+        let (code, _, error) = with_flags(&lab, &db, flags, WRITE);
+        assert!(code == 2 && error.contains(expected), "{error}");
+    }
 }
 
 /// Prints the guarded table and the table `runs`, which has no guard.
@@ -336,21 +286,19 @@ async fn a_stall_at_each_message_checks_the_data_under_a_lease() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     let _operator = unowned_with_runs(&lab, &db).await;
-    let write = "psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLOCK_EPOCH'\"";
     let flags = ["--via", "URL", "--state", STATE, "--reset", RESET];
 
-    let (code, printed, error) = with_flags(&lab, &db, &flags, write);
+    let (code, printed, error) = with_flags(&lab, &db, &flags, WRITE);
     let stalls = &printed["stalls"];
     assert!(code == 0 && printed["passed"] == true, "{printed:#}{error}");
-    assert_eq!(
-        json!(stalls["points"].as_array().unwrap().len()),
-        stalls["messages"]
+    assert!(
+        stalls["points"].as_array().unwrap().len() as u64 >= stalls["messages"].as_u64().unwrap()
     );
     lab.until("a", "released", |s| s.grant.is_none()).await;
 
     let flags = [&flags[..], &["--point", "1"]].concat();
     let (code, printed, error) =
-        with_flags(&lab, &db, &flags, &format!("{write} || {RECORDS_FAILURE}"));
+        with_flags(&lab, &db, &flags, &format!("{WRITE} || {RECORDS_FAILURE}"));
     assert!(
         code == 1 && printed["passed"] == false,
         "{printed:#}{error}"
@@ -443,35 +391,53 @@ mod extended {
         assert_eq!(entry["conduct"], "Refused", "{printed:#}");
     }
 
-    /// With a single stall, the data decides, also beside a receiver that has no guard.
+    /// A controller that is a shell script. It takes a Lease, and counts in a ConfigMap unless that is done.
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_single_stall_checks_the_data() {
+    async fn a_controller_is_drilled_through_its_kubeconfig() {
         let lab = Lab::new().await;
-        let db = Db::new().await;
-        let _operator = unowned_with_runs(&lab, &db).await;
-        let mail = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}});
-        lab.declare_boundary("mail", mail).await;
-        let flags = ["--work", "3s", "--lease-duration", "6s", "--reset", RESET];
-        let defective = WRITES.replace("exit 7", RECORDS_FAILURE);
-        let check = format!("! {STATE} | grep failed");
+        lab.lease("leader")
+            .put(Some(""), Some(0), acquired_at(0))
+            .await;
+        let namespace = &lab.namespace;
+        let kubectl = format!("{} --namespace {namespace}", tool("kubectl").display());
+        let collection = format!("/api/v1/namespaces/{namespace}/configmaps");
+        let count = format!(
+            "$({kubectl} get --raw '{collection}?labelSelector=paid' | grep -o '\"uid\"' | wc -l)"
+        );
 
-        for (test, script, held) in [
-            (["--state", STATE], WRITES, json!(true)),
-            (["--state", STATE], &defective, json!(false)),
-            (["--check", &check], WRITES, json!(true)),
-            (["--check", &check], &defective, json!(false)),
-            (["--check", "false"], WRITES, Value::Null),
-            (["--state", "true"], WRITES, Value::Null),
-        ] {
-            let (code, printed, error) =
-                with_flags(&lab, &db, &[&flags[..], &test].concat(), script);
+        let worker = |name: &str| {
+            format!(
+                r#"{kubectl} patch lease leader --type=json -p '[{{"op": "test", "path": "/spec/holderIdentity", "value": ""}},
+                    {{"op": "replace", "path": "/spec/holderIdentity", "value": "me"}}]' || exit 0
+                [ {count} != 0 ] || echo '{{"metadata": {{"{name}": "paid", "labels": {{"paid": ""}}}}}}' | {kubectl} create --raw {collection} -f - || true"#
+            )
+        };
+
+        for (name, expected) in [("generateName", 1), ("name", 0)] {
+            let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+                .args([
+                    "drill",
+                    "--via=KUBECONFIG",
+                    "--fixed-input",
+                    "--sample=1",
+                    &format!("--expire=@lease:{namespace}/leader"),
+                ])
+                .args([
+                    "--reset",
+                    &format!("{kubectl} delete configmaps --selector=paid"),
+                    "--check",
+                    &format!("[ {count} = 1 ]"),
+                ])
+                .args(["--", "sh", "-c", &worker(name)])
+                .env("KUBECONFIG", &lab.plane.kubeconfig)
+                .output()
+                .unwrap();
             assert_eq!(
-                (code == 0, &printed["data"]["held"]),
-                (held == true, &held),
-                "{test:?}: {printed:#}{error}"
+                output.status.code(),
+                Some(expected),
+                "{}",
+                String::from_utf8_lossy(&output.stdout)
             );
-            assert!(error.contains("\"mail\" has no guard"), "{error}");
-            lab.until("a", "released", |s| s.grant.is_none()).await;
         }
     }
 
@@ -551,109 +517,14 @@ mod extended {
         );
     }
 
-    /// Negative controls: a worker that never writes to the boundary shows no fencing, and one that exits
-    /// immediately cannot become a former owner. Real workers are not run against a boundary with no observed
-    /// refusal.
     #[tokio::test(flavor = "multi_thread")]
-    async fn inconclusive_real_workers_do_not_pass() {
+    async fn an_interrupted_drill_leaves_no_process_and_no_owner() {
         let lab = Lab::new().await;
         let db = Db::new().await;
-        let _operator = enforced(&lab, &db).await;
-        lab.lease("a").put(None, Some(0), acquired_at(0)).await;
-        lab.until("a", "released", |s| s.grant.is_none()).await;
-        let (code, printed, _) = with_workers(&lab, &db, "while :; do sleep 0.1; done");
-        assert!(
-            code == 1 && printed["workers"]["failure"].is_null(),
-            "{printed:#}"
-        );
-        assert_eq!(
-            printed["workers"]["refusals"],
-            json!([{"boundary": "db", "refused": 0}]),
-            "{printed:#}"
-        );
-        assert!(
-            printed["untested"][0]["why"]
-                .as_str()
-                .unwrap()
-                .contains("refused nothing"),
-            "{printed:#}"
-        );
-        lab.until("a", "released", |s| s.grant.is_none()).await;
-        // A worker without a claim is always refused, so a refusal after the takeover proves nothing.
-        let (code, printed, error) = with_workers(
-            &lab,
-            &db,
-            "while :; do PGOPTIONS= psql -XAtqc \"update t set v = 'x'\" \"$URL\"; sleep 0.02; done",
-        );
-        let failure = printed["workers"]["failure"]
-            .as_str()
-            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-        assert!(
-            code == 1 && failure.contains("while the copies owned the lock"),
-            "{printed:#}"
-        );
-        lab.until("a", "released", |s| s.grant.is_none()).await;
-        let (code, printed, error) = with_workers(&lab, &db, "exit 0");
-        let failure = printed["workers"]["failure"]
-            .as_str()
-            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-        assert!(
-            code == 1 && failure.contains("exited with code 0 before the second copy took over"),
-            "{printed:#}"
-        );
-        lab.until("a", "released", |s| s.grant.is_none()).await;
-        // The first copy would also write to this receiver, which cannot refuse it.
-        lab.declare_boundary(
-            "mail",
-            json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}}),
-        )
-        .await;
-        let (code, printed, _) = with_workers(&lab, &db, WRITES);
-        let failure = printed["workers"]["failure"]
-            .as_str()
-            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-        assert!(
-            code == 1
-                && failure.contains("the test on the canary did not pass: \"mail\"")
-                && printed["workers"]["first"]["epoch"].is_null(),
-            "{printed:#}"
-        );
-        lab.boundaries()
-            .delete("mail", &kube::api::DeleteParams::default())
-            .await
-            .unwrap();
-        let observes = kube::api::Patch::Merge(json!({"spec": {"mode": "Observe"}}));
-        lab.boundaries()
-            .patch("db", &kube::api::PatchParams::default(), &observes)
-            .await
-            .unwrap();
-        let (code, printed, _) = with_workers(&lab, &db, WRITES);
-        let failure = printed["workers"]["failure"]
-            .as_str()
-            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-        assert!(
-            code == 1
-                && failure.contains("no write boundary refused anything")
-                && printed["workers"]["first"]["epoch"].is_null(),
-            "{printed:#}"
-        );
-    }
+        let _operator = unowned_with_runs(&lab, &db).await;
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("pid");
 
-    /// Interrupts the drill while the first worker is stopped and its Lease is expiring, and again while it
-    /// terminates an unresponsive worker. No process or held Lease may remain.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn interrupted_drill_leaves_no_processes() {
-        let lab = Lab::new().await;
-        let db = Db::new().await;
-        let _operator = enforced(&lab, &db).await;
-        lab.lease("a").release().await;
-        lab.until("a", "released", |s| s.grant.is_none()).await;
-        let file = std::env::temp_dir().join(format!(
-            "fencedlock-drill-{}-{}.pid",
-            std::process::id(),
-            lab.namespace
-        ));
-        // The worker must not fork: a shell that is suspended inside vfork has state D, and never shows T.
         let script = format!("trap '' TERM; echo $$ > {}; exec sleep 600", file.display());
         let drill = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
             .args([
@@ -661,63 +532,45 @@ mod extended {
                 "a",
                 "--namespace",
                 &lab.namespace,
-                "--output",
-                "json",
                 "--real",
-                "--work",
-                "10s",
-                "--lease-duration",
-                "15s",
+                "--via",
+                "URL",
+                "--state",
+                STATE,
+                "--timeout",
+                "5m",
             ])
-            .args(["--", "sh", "-c", &script])
+            .args(["--output", "json", "--", "sh", "-c", &script])
             .env("KUBECONFIG", on_call(&lab))
+            .env("URL", db.url(&db.writer))
             .stdout(std::process::Stdio::piped())
             .spawn()
             .unwrap();
         let read = || {
             std::fs::read_to_string(&file)
                 .ok()
-                .map(|text| text.trim().to_owned())
-                .filter(|text| !text.is_empty())
+                .filter(|text| text.ends_with('\n'))
         };
         let copy = eventually("the first copy", async || read()).await;
-        eventually("the copy to be suspended", async || {
-            state_of(&copy).filter(|state| *state == 'T')
-        })
-        .await;
+
         let pid = rustix::process::Pid::from_raw(i32::try_from(drill.id()).unwrap()).unwrap();
-        rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-        eventually("the cleanup to begin", async || {
-            state_of(&copy) != Some('T')
-        })
-        .await;
         rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
         let output = tokio::task::spawn_blocking(|| drill.wait_with_output().unwrap())
             .await
             .unwrap();
+
         let printed: Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert!(
-            output.status.code() == Some(1)
-                && printed["workers"]["failure"]
-                    .as_str()
-                    .unwrap()
-                    .contains("interrupted"),
-            "{printed:#}"
-        );
         assert_eq!(
-            printed["workers"]["first"]["end"], "ran until it was killed",
-            "{printed:#}"
+            (
+                output.status.code(),
+                &printed["stalls"]["inconclusive"]["reason"]
+            ),
+            (Some(3), &json!("Interrupted"))
         );
-        assert_eq!(state_of(&copy), None);
-        std::fs::remove_file(&file).unwrap();
-        let lock = lab.until("a", "released", |s| s.grant.is_none()).await;
-        assert_eq!(
-            lock.status
-                .unwrap()
-                .epoch
-                .map(fencedlock_core::epoch::Epoch::get),
-            Some(2),
-            "the second copy must not acquire the lock"
-        );
+        eventually("the copy to be gone", async || {
+            state_of(copy.trim()).is_none_or(|state| state == 'Z')
+        })
+        .await;
+        lab.until("a", "released", |s| s.grant.is_none()).await;
     }
 }

@@ -386,37 +386,51 @@ mod extended {
         let drill = |key: &str| {
             let lock = format!("'{}/a'", lab.namespace);
             let take = format!("fencedlock.take_key({lock}, fencedlock.ticket({lock}), {key})");
-            // One session, and no open transaction while it is suspended.
-            let worker = format!(
-                "{{ echo \"select set_config('fencedlock.claim', {take}, false);\"; \
-                 while echo '{UPDATE};'; do sleep 0.05; done; }} | psql -Xq -o /dev/null -v ON_ERROR_STOP=1 '{}'",
-                db.url(&db.writer)
+            let as_owner = |script: &str| {
+                format!(
+                    "psql -Xq -v ON_ERROR_STOP=1 \"$URL\" <<'SQL'\nselect set_config('fencedlock.claim', {take}, false);\n{script}\nSQL"
+                )
+            };
+            let worker = as_owner(
+                "select v = '' as is_due from t where id = 1 \\gset\n\\if :is_due\nupdate t set v = v || 'x';\n\\endif",
             );
-            lab.fencedlock(&[
-                "drill",
-                "a",
-                "--real",
-                "--work=6s",
-                "--lease-duration=1s",
-                "--",
-                "sh",
-                "-c",
-                &worker,
-            ])
+            let check = r#"test "$(psql -XAt "$URL" -c 'select v from t where id = 1')" = x"#;
+
+            let output = std::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+                .args([
+                    "drill",
+                    "a",
+                    "--namespace",
+                    &lab.namespace,
+                    "--real",
+                    "--via=URL",
+                    "--expire=true",
+                    "--fixed-input",
+                ])
+                .args([
+                    "--reset",
+                    &as_owner("update t set v = '';"),
+                    "--check",
+                    check,
+                    "--",
+                    "sh",
+                    "-c",
+                    &worker,
+                ])
+                .env("KUBECONFIG", &lab.plane.kubeconfig)
+                .env("URL", db.url(&db.writer))
+                .output()
+                .unwrap();
+            (
+                output.status.code(),
+                String::from_utf8(output.stdout).unwrap(),
+            )
         };
-        let same_key = drill("'42'");
-        for expected in [
-            "later the second copy was started",
-            "refused meanwhile: 1",
-            "\nPassed",
-        ] {
-            assert!(same_key.contains(expected), "{same_key}");
+
+        for (key, expected) in [("'42'", 0), ("pg_backend_pid()::text", 1)] {
+            let (code, report) = drill(key);
+            assert_eq!(code, Some(expected), "{report}");
         }
-        let own_keys = drill("pg_backend_pid()::text");
-        assert!(
-            own_keys.contains("refused meanwhile: 0") && own_keys.contains("NOT PASSED"),
-            "{own_keys}"
-        );
     }
 
     #[tokio::test(flavor = "multi_thread")]

@@ -299,51 +299,52 @@ async fn the_verdict_follows_the_users_of_a_server_with_mutual_tls() {
 mod extended {
     use super::*;
 
-    /// Two real workers, one of which stalls: its own output and the server's log show that it was refused.
+    /// The worker knows nothing of fencing, and would pay twice without the guard.
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_drill_with_real_workers_shows_the_refusal() {
+    async fn a_real_worker_passes_its_drill() {
         let lab = Lab::new().await;
         let server = Server::new();
         let _operator = lab.operator_with_defaults().await;
         declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
         lab.until("a", "its boundary", is_enforced_at_redis).await;
-        // If the worker is suspended while it is connected, the takeover closes that connection. Only the retry
-        // logs in again, and the server counts only refused logins.
-        let script = "write() { redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x 1; }
-        while write || write; do sleep 0.05; done; exit 7";
+
+        let redis = r#"redis-cli -e -u "$REDIS_URL" --no-auth-warning"#;
+        let worker = format!(
+            r#"paid=$({redis} get ledger:x) && {{ [ -n "$paid" ] || {redis} incr ledger:x; }}"#
+        );
+        let check = format!(
+            r#"test "$(redis-cli --no-auth-warning -u {} get ledger:x)" = 1"#,
+            server.url("adm", "adm")
+        );
         let output = std::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
             .args([
                 "drill",
                 "a",
                 "--namespace",
                 &lab.namespace,
-                "--output",
-                "json",
+                "--real",
+                "--via=REDIS_URL",
+                "--fixed-input",
             ])
             .args([
-                "--real",
-                "--work",
-                "6s",
-                "--lease-duration",
-                "10s",
+                "--reset",
+                &format!("{redis} del ledger:x"),
+                "--check",
+                &check,
                 "--",
                 "sh",
                 "-c",
-                script,
+                &worker,
             ])
             .env("KUBECONFIG", on_call(&lab))
             .env("REDIS_URL", format!("redis://127.0.0.1:{}", server.port))
             .output()
             .unwrap();
-        let printed: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        let workers = &printed["workers"];
+
         assert!(
-            printed["passed"] == true && workers["first"]["end"] == "exited with code 7",
-            "{printed:#} {output:?}"
-        );
-        assert_eq!(
-            workers["second"]["end"], "ran until it was terminated",
-            "{workers:#}"
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stdout)
         );
     }
 }

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 import servers
-from rig import RecordService, Rig
+from rig import RecordService, Rig, Shop
 
 TABLE = "create table records (name varchar(80) primary key, epoch int not null, writer int not null)"
 
@@ -44,12 +44,17 @@ def http() -> Iterator[str]:
 
 
 @pytest.fixture(scope="session")
-def postgres(directory: Path) -> Iterator[str]:
+def postgres_server(directory: Path) -> Iterator[servers.Postgres]:
     with servers.postgres(directory) as server:
-        server.create("shop")
-        with server.connect("shop") as connection:
-            connection.execute(TABLE)
-        yield server.url("shop")
+        yield server
+
+
+@pytest.fixture(scope="session")
+def postgres(postgres_server: servers.Postgres) -> str:
+    postgres_server.create("shop")
+    with postgres_server.connect("shop") as connection:
+        connection.execute(TABLE)
+    return postgres_server.url("shop")
 
 
 @pytest.fixture(scope="session")
@@ -87,3 +92,9 @@ def rig_on(request: pytest.FixtureRequest, lock_url: str) -> Iterator[Callable[[
 @pytest.fixture
 def rig(rig_on: Callable[[str], Rig]) -> Rig:
     return rig_on("redis")
+
+
+@pytest.fixture
+def shop(lock_url: str, redis: str) -> Iterator[Shop]:
+    with Shop(lock_url, redis).running() as rig:
+        yield rig

@@ -82,11 +82,6 @@ class Rig(Service):
             return 200, ""
         if path == ["expire"]:
             return 200, self.locks.call("del", f"{self.job}:lock")
-        if path == ["end-session"]:
-            (session,) = self.store.execute("select is_used_lock(%s)", self.job).fetchone()
-            if session:
-                self.store.execute("kill %s", session)
-            return 200, ""
 
         newest = int(self.locks.call("get", f"{self.job}:epoch") or -1)
         report, run = (self.store.read(f"{self.job}:{name}")[1] for name in ["report", "run"])
@@ -102,12 +97,17 @@ class Rig(Service):
     def shell(self, name: str) -> str:
         return f"curl --silent --noproxy '*' --fail-with-body {self.url}/{name}"
 
+    def worker(self, name: str) -> list[str]:
+        return [*WORKER, name]
+
+    def defaults(self) -> dict[str, str]:
+        return {"reset": self.shell("reset"), "expire": self.shell("expire"), "check": self.shell("newest-wrote")}
+
     def command(self, worker: str | list[str], *flags: str, **options: str | None) -> list[str]:
-        """Each option replaces the default of the flag with its name, and None removes that flag."""
-        defaults = {"via": "STORE_URL", "reset": self.shell("reset"), "expire": self.shell("expire"), "output": "json"}
-        defaults["check"] = None if "state" in options else self.shell("newest-wrote")
-        words = [word for name, value in (defaults | options).items() if value is not None for word in (f"--{name.replace('_', '-')}", value)]
-        return [os.environ["FENCEDLOCK"], "drill", *words, *flags, "--", *([*WORKER, worker] if isinstance(worker, str) else worker)]
+        """Each option replaces the default of the flag with its name. None removes that flag, and an empty text is a flag without a value."""
+        defaults = {"via": "STORE_URL", "output": "json", "fixed_input": ""} | self.defaults() | ({"check": None} if "state" in options else {})
+        words = [word for name, value in (defaults | options).items() if value is not None for word in (f"--{name.replace('_', '-')}", value) if word]
+        return [os.environ["FENCEDLOCK"], "drill", *words, *flags, "--", *(self.worker(worker) if isinstance(worker, str) else worker)]
 
     def run(self, worker: str | list[str], *flags: str, **options: str | None) -> subprocess.CompletedProcess[str]:
         command = self.command(worker, *flags, **options)
@@ -117,8 +117,25 @@ class Rig(Service):
         result = self.run(worker, *flags, **options)
         assert result.stdout, result.stderr
         report = json.loads(result.stdout)
-        assert result.returncode == (0 if report["outcome"] == "Passed" else 1)
+        assert result.returncode == {"Passed": 0, "Failed": 1, "Inconclusive": 3}[report["outcome"]]
         return report
+
+
+class Shop(Rig):
+    """Drills the jobs of shop.py. By default, the data is right if there is one payment."""
+
+    def worker(self, name: str) -> list[str]:
+        return [sys.executable, "-S", str(Path(__file__).with_name("shop.py")), name]
+
+    def redis(self, command: str) -> str:
+        """Shell text that runs a command, in which `:NAME` is one of this test's keys."""
+        return f"redis-cli -u {self.environment['STORE_URL']} {command.replace(' :', f' {self.job}:')}"
+
+    def equal(self, one: str, other: str) -> str:
+        return f'test "$({self.redis(f"get {one}")})" = "$({self.redis(f"get {other}")})"'
+
+    def defaults(self) -> dict[str, str]:
+        return {"reset": self.redis("del :payments :claim"), "expire": self.redis("del :lock"), "check": f'test "$({self.redis("get :payments")})" = 1'}
 
 
 def outcome(report: dict[str, Any]) -> str:

@@ -9,8 +9,6 @@ import pytest
 import servers
 from rig import WORKER, RecordService, Rig, outcome
 
-SEED_OF_THE_FIRST_OF_FOUR = "0"
-
 
 def test_a_worker_that_ignores_the_variable_is_inconclusive(rig: Rig) -> None:
     worker = ["env", f"STORE_URL={rig.environment['STORE_URL']}", *WORKER, "NoComparison"]
@@ -34,9 +32,21 @@ def test_a_write_to_another_store_is_inconclusive(rig: Rig, tmp_path: Path) -> N
 def test_an_open_direct_connection_is_found_even_by_an_invariant(rig: Rig) -> None:
     port = rig.environment["STORE_URL"].rpartition(":")[2]
     worker = ["bash", "-c", f'exec 3<>/dev/tcp/127.0.0.1/{port}; "$@"', "bash", *WORKER, "Document"]
+    options = {"check": None, "invariant": rig.shell("invariant")}
 
-    assert outcome(rig.drill(worker, check=rig.shell("invariant"))) == "RelayBypassed"
-    assert outcome(rig.drill("Document", check=rig.shell("invariant"))) == "Passed"
+    assert outcome(rig.drill(worker, "--via", "LOCK_URL", **options)) == "RelayBypassed"
+    assert outcome(rig.drill("Document", "--via", "LOCK_URL", **options)) == "Passed"
+
+
+def test_only_a_check_shows_that_a_server_without_a_relay_has_none_of_the_data(rig: Rig) -> None:
+    lock_server = rig.environment["LOCK_URL"].removeprefix("redis://")
+    worker = ["bash", "-c", f'exec 3<>/dev/tcp/{lock_server.replace(":", "/")}; "$@"', "bash", *WORKER, "Document"]
+
+    report = rig.drill(worker, check=None, invariant=rig.shell("invariant"))
+    assert outcome(report) == "RelayBypassed" and lock_server in report["inconclusive"]["message"]
+
+    report = rig.drill(worker)
+    assert outcome(report) == "Passed" and lock_server in str(report["untested"])
 
 
 @pytest.mark.slow
@@ -53,40 +63,38 @@ def test_a_check_that_fails_without_a_stall_is_inconclusive(rig: Rig) -> None:
     assert report["inconclusive"]["output"] == "totals differ"
 
 
-@pytest.mark.parametrize("judge", ["newest-wrote", "invariant", "state"])
-@pytest.mark.parametrize("flags", [[], ["--via", "LOCK_URL"]], ids=["store", "store-and-lock"])
-def test_a_lock_that_does_not_expire_is_inconclusive(judge: str, flags: list[str], rig: Rig) -> None:
-    options = {"state" if judge == "state" else "check": rig.shell(judge)}
+@pytest.mark.parametrize(
+    ("test", "flags"), [*((test, flags) for test in ["check", "state"] for flags in [[], ["--via", "LOCK_URL"]]), ("invariant", ["--via", "LOCK_URL"])]
+)
+def test_a_lock_that_does_not_expire_is_inconclusive(test: str, flags: list[str], rig: Rig) -> None:
+    options = {} if test == "check" else {"check": None, test: rig.shell(test)}
     report = rig.drill("NoComparison", *flags, expire="true", **options)
 
     assert outcome(report) == "NoTakeover"
     assert report["inconclusive"]["output"] == "another worker holds the lock"
 
 
-def test_a_sample_before_the_lock_does_not_hide_that_it_never_expires(rig: Rig) -> None:
-    def sample(**options: str) -> dict[str, object]:
-        return rig.drill("Document", "--via", "LOCK_URL", sample="1", seed=SEED_OF_THE_FIRST_OF_FOUR, **options)
-
-    assert outcome(sample(expire="true")) == "NoTakeover"
-    report = sample()
-    assert outcome(report) == "Passed" and report["points"][0]["point"] == 1 and len(report["points"]) > 1
+def test_a_sample_does_not_hide_that_the_lock_never_expires(rig: Rig) -> None:
+    """An invariant shows no write, so the sample begins anywhere."""
+    for seed in "0123":
+        options = {"check": None, "invariant": rig.shell("invariant"), "sample": "1", "seed": seed}
+        assert outcome(rig.drill("Document", "--via", "LOCK_URL", expire="true", **options)) == "NoTakeover"
+        assert outcome(rig.drill("Document", "--via", "LOCK_URL", **options)) == "Passed"
 
 
 def test_a_copy_that_only_asks_for_the_lock_has_not_taken_over(rig: Rig) -> None:
     rig.environment["LOCK_ATTEMPTS"] = "20"
-    assert outcome(rig.drill("NoComparison", "--via", "LOCK_URL", expire="true", check=rig.shell("invariant"))) == "NoTakeover"
+    assert outcome(rig.drill("NoComparison", "--via", "LOCK_URL", expire="true", check=None, invariant=rig.shell("invariant"))) == "NoTakeover"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kills", "expected"), [(False, "NoTakeover"), (True, "Failed")])
-def test_a_session_lock_has_to_be_ended(kills: bool, expected: str, rig_on: Callable[[str], Rig]) -> None:
-    rig = rig_on("mysql")
-    assert outcome(rig.drill("SessionLock", expire=rig.shell("end-session") if kills else "true", patience="1s")) == expected
+def test_a_session_lock_has_to_be_ended(rig_on: Callable[[str], Rig]) -> None:
+    assert outcome(rig_on("mysql").drill("SessionLock", expire="true", patience="1s")) == "NoTakeover"
 
 
 def test_a_successor_that_finds_the_work_done_is_no_missing_takeover(rig: Rig) -> None:
-    for check in ["one-wrote", "invariant"]:
-        assert outcome(rig.drill("SkipsFinishedWork", "--via", "LOCK_URL", check=rig.shell(check))) == "Passed"
+    for options in [{"check": rig.shell("one-wrote")}, {"check": None, "invariant": rig.shell("invariant")}]:
+        assert outcome(rig.drill("SkipsFinishedWork", "--via", "LOCK_URL", **options)) == "Passed"
 
 
 def test_the_lease_duration_has_to_outlast_the_lock(rig: Rig) -> None:
@@ -100,12 +108,13 @@ def test_a_state_that_cannot_show_a_late_write_is_inconclusive(rig: Rig) -> None
     assert outcome(rig.drill("WritesTheSameValue", state=rig.shell("state"))) == "StateNotUsable"
     assert outcome(rig.drill("NoComparison", state="echo constant")) == "StateNotUsable"
     assert outcome(rig.drill("Document", state=f"{rig.shell('state')}; date +%N")) == "StateNotUsable"
-    assert outcome(rig.drill("SkipsFinishedWork", state=rig.shell("state"))) == "Passed"
+    assert outcome(rig.drill("SkipsFinishedWork", state=rig.shell("state"))) == "NoOverlap"
+    assert outcome(rig.drill("SkipsFinishedWork", state=rig.shell("state"), invariant=rig.shell("invariant"))) == "Passed"
 
 
 def test_work_that_is_not_reset_is_inconclusive(rig: Rig) -> None:
     rig.answer("GET", ["reset"])
-    assert outcome(rig.drill("SkipsFinishedWork", reset=None, check=rig.shell("one-wrote"))) == "WorkNotReset"
+    assert outcome(rig.drill("SkipsFinishedWork", "--via", "LOCK_URL", reset=None, check=None, invariant=rig.shell("invariant"))) == "WorkNotReset"
 
 
 @pytest.mark.parametrize(

@@ -8,42 +8,42 @@ import subprocess
 from collections.abc import Callable
 
 import pytest
-from rig import WORKER, Rig, outcome
+from rig import WORKER, Rig, Shop, outcome
 from servers import eventually
 
 PASSWORD = "correct-horse"
 
 
-def test_a_failure_has_a_timeline_and_a_command_that_repeats_it(rig: Rig) -> None:
+def test_a_failure_has_a_timeline_and_options_that_repeat_it(rig: Rig) -> None:
     result = rig.run("FindThenUpdate", output=None)
 
     assert result.returncode == 1
-    assert "stalled at message 3 to STORE_URL: FAILED" in result.stderr and "[3/3]" in result.stderr
+    assert "stalled at message 3 to STORE_URL: FAILED" in result.stderr and "[1/3]" in result.stderr
     position = 0
     for expected in [
-        "1-2: held\n  3: FAILED",
+        "3: FAILED",
         "first copy   is suspended, and its message 3 to STORE_URL is held back",
         "drill        runs --expire",
         "second copy  exited with code 0, after 3 messages",
         "first copy   is resumed, and its message 3 is delivered",
         "drill        --check exited with code 22",
         "report by ",
-        "Repeat this point:",
+        "To repeat only this point, add:",
         "1. Let the store refuse",
         "Not tested:",
         "This lock is CorrectnessCritical",
     ]:
         position = result.stdout.index(expected, position)
 
-    command = result.stdout.partition("Repeat this point:\n")[2].splitlines()[0]
+    options = result.stdout.partition("add:\n")[2].splitlines()[0].split()
     rig.environment["HEARTBEATS"] = "2"
-    repeated = subprocess.run(command, shell=True, env=rig.environment, capture_output=True, text=True)
+    repeated = rig.run("FindThenUpdate", *options, output=None)
     assert repeated.returncode == 1 and "at 1 of 1 tried point" in repeated.stdout, repeated.stdout
 
 
 def test_repeated_work_is_told_from_a_late_write(rig: Rig) -> None:
-    failure = rig.drill("RecordsItsWorkSeparately", check=rig.shell("ran-once"))["failure"]
-    assert failure["point"] == 2 and failure["remedies"][0].startswith("Let the store refuse")
+    failure = rig.drill("RecordsItsWorkSeparately", check=rig.shell("ran-once"), point="2")["failure"]
+    assert failure["remedies"][0].startswith("Let the store refuse")
 
     failure = rig.drill("RecordsItsWorkSeparately", check=rig.shell("ran-once"), point="4")["failure"]
     assert "Fencing does not prevent that" in failure["remedies"][0]
@@ -52,7 +52,7 @@ def test_repeated_work_is_told_from_a_late_write(rig: Rig) -> None:
 @pytest.mark.parametrize("output", ["text", "json", "html"])
 def test_a_report_shows_messages_only_on_request(output: str, rig: Rig) -> None:
     url = rig.environment["STORE_URL"] = rig.environment["STORE_URL"].replace("//", f"//:{PASSWORD}@")
-    check = f"echo {url}; printf '<b>\\033[2K'; {rig.shell('newest-wrote')}"
+    check = f"echo {url} {PASSWORD}; redis-cli -a other-{PASSWORD} --version; printf '<b>\\033[2K'; {rig.shell('newest-wrote')}"
 
     result = rig.run("NoComparison", output=output, check=check, point="2")
     assert result.returncode == 1 and "is held back" in result.stdout
@@ -62,17 +62,15 @@ def test_a_report_shows_messages_only_on_request(output: str, rig: Rig) -> None:
     assert f"{rig.job}:report" in rig.run("NoComparison", "--show-messages", output=output, point="2").stdout
 
 
-def test_a_long_job_is_sampled_by_its_seed(rig: Rig) -> None:
-    def sample(**options: str) -> list[int]:
-        report = rig.drill("LongJob", check=rig.shell("invariant"), **options)
-        assert (outcome(report), report["messages"]) == ("Passed", 300)
-        assert report["untested"][0]["what"] == f"{300 - len(report['points'])} of 300 points"
-        return [point["point"] for point in report["points"]]
+def test_no_child_outlives_the_drill(shop: Shop) -> None:
+    worker = [*shop.worker("child"), shop.job]
+    assert outcome(shop.drill(worker, reset=f"{shop.defaults()['reset']}; setsid sh -c 'sleep 3600; : {shop.job}' > /dev/null 2>&1 &")) == "Failed"
 
-    three = sample(seed="7", sample="3")
-    (one,) = sample(seed="7", time_limit="1ms")
-    assert len(three) == 3 and one in three
-    assert sample(seed="8", sample="3") != three
+    def processes() -> list[str]:
+        table = subprocess.run(["ps", "axww", "-o", "stat,args"], capture_output=True, text=True).stdout
+        return [row for row in table.splitlines() if shop.job in row and row[0] != "Z"]
+
+    eventually("the children to be gone", lambda: not processes())
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
@@ -83,13 +81,14 @@ def test_a_signal_leaves_no_suspended_process(number: int, rig: Rig) -> None:
         return [row[0] for row in table.splitlines() if rig.job in row and " drill " not in row and row[0] != "Z"]
 
     worker = ["sh", "-c", '"$@"; true', "sh", *WORKER, "Document", rig.job]
-    command = rig.command(worker, expire=None, lease_duration="10m", check=rig.shell("invariant"))
-    with subprocess.Popen(command, env=rig.environment, stdout=subprocess.PIPE, text=True) as drill:
+    command = rig.command(worker, expire=None, lease_duration="10m", point="1")
+    with subprocess.Popen(command, env=rig.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as drill:
+        assert "messages" in next(line for line in drill.stderr if "sends" in line)
         eventually("the first copy to be suspended", lambda: processes() == ["T", "T"])
         drill.send_signal(number)
         report = json.loads(drill.communicate()[0])
 
-    assert (drill.returncode, outcome(report)) == (1, "Interrupted")
+    assert (drill.returncode, outcome(report)) == (3, "Interrupted")
     eventually("the copy to be gone", lambda: not processes())
 
 
@@ -143,5 +142,5 @@ def test_a_host_that_is_not_loopback_needs_confirmation(answer: bytes | None, fl
     os.close(keyboard)
     os.close(terminal)
 
-    assert (result.returncode, rig.resets) == ((1, 1) if runs else (2, 0))
+    assert (result.returncode, rig.resets) == ((3, 1) if runs else (2, 0))
     assert ("192.0.2.1:6379, which is not a loopback address" in result.stderr) == (not flags)

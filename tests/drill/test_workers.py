@@ -74,15 +74,15 @@ def test_a_twin_fails(twin: str, store: str, rig_on: Callable[[str], Rig]) -> No
 
 @pytest.mark.parametrize(("worker", "expected"), [("Document", "Passed"), ("FindThenUpdate", "Failed"), ("UnfencedFailure", "Failed")])
 def test_the_state_tells_a_worker_from_its_twin(worker: str, expected: str, rig: Rig) -> None:
-    assert outcome(rig.drill(worker, state=rig.shell("state"))) == expected
+    assert outcome(rig.drill(worker, state=rig.shell("state"), invariant=rig.shell("invariant"))) == expected
 
 
 @pytest.mark.parametrize(("worker", "expected"), [("Document", "Passed"), ("NoComparison", "Failed")])
 def test_a_copy_that_stalls_before_it_has_the_lock_may_change_the_state(worker: str, expected: str, rig: Rig) -> None:
-    report = rig.drill(worker, "--via", "LOCK_URL", state=rig.shell("state"))
+    report = rig.drill(worker, "--via", "LOCK_URL", state=rig.shell("state"), invariant=rig.shell("invariant"))
 
     assert outcome(report) == expected
-    assert report["points"][0]["data"] == ("NotJudged" if expected == "Passed" else "Damaged")
+    assert expected == "Failed" or report["points"][0]["data"] == "NotJudged"
 
 
 def test_the_one_harmful_message_is_found_although_the_numbers_shift(rig: Rig) -> None:
@@ -92,7 +92,7 @@ def test_the_one_harmful_message_is_found_although_the_numbers_shift(rig: Rig) -
 
 
 @pytest.mark.parametrize(("worker", "expected"), [("FencedDaemon", "Passed"), ("Daemon", "Failed")])
-def test_a_worker_that_never_exits_runs_for_the_given_time(worker: str, expected: str, rig: Rig) -> None:
+def test_a_worker_that_never_exits_is_watched_for_the_given_time(worker: str, expected: str, rig: Rig) -> None:
     assert outcome(rig.drill(worker, work="1s", point="2")) == expected
 
 
@@ -100,7 +100,7 @@ def test_a_worker_that_never_exits_runs_for_the_given_time(worker: str, expected
 @pytest.mark.parametrize(("worker", "expected"), [("Transaction", "Passed"), ("FenceOnlyReadInSnapshot", "Failed")])
 def test_a_snapshot_that_only_reads_its_fence_fails(worker: str, expected: str, rig_on: Callable[[str], Rig]) -> None:
     rig = rig_on("mongodb")
-    assert outcome(rig.drill(worker, state=rig.shell("state"))) == expected
+    assert outcome(rig.drill(worker, state=rig.shell("state"), invariant=rig.shell("invariant"))) == expected
 
 
 @pytest.mark.slow

@@ -177,12 +177,6 @@ class RecordsItsWorkSeparately(Document):
             self.write_unfenced(REPORT)
 
 
-class LongJob(Document):
-    def run(self) -> None:
-        for _ in range(300):
-            self.save()
-
-
 class Daemon(NoComparison):
     """Never exits."""
 
@@ -195,17 +189,17 @@ class FencedDaemon(Daemon):
     save = Document.save
 
 
-def run_under_a_session_lock(locks: stores.Redis) -> None:
+def run_under_a_session_lock(locks: stores.Redis, job: type[Document]) -> None:
     """Waits for a lock of MySQL on one connection, and writes on another."""
     session = stores.connect(os.environ["STORE_URL"])
     session.execute("select get_lock(%s, 600)", JOB)
-    NoComparison(int(locks.call("incr", EPOCH))).run()
+    job(int(locks.call("incr", EPOCH))).run()
 
 
 def main() -> None:
     locks = stores.Redis(os.environ["LOCK_URL"])
-    if sys.argv[1] == "SessionLock":
-        return run_under_a_session_lock(locks)
+    if job := {"SessionLock": NoComparison, "FencedSessionLock": Document}.get(sys.argv[1]):
+        return run_under_a_session_lock(locks, job)
 
     lifetime, attempts = os.environ.get("LOCK_MILLISECONDS", 600_000), int(os.environ.get("LOCK_ATTEMPTS", 1))
     epoch = next(filter(None, (int(locks.call("eval", ACQUIRE, 2, LOCK, EPOCH, lifetime)) for _ in range(attempts))), 0)

@@ -1,4 +1,4 @@
-//! Looks at the user's data through `--check` or `--state`.
+//! Looks at the user's data through `--check`, `--invariant` or `--state`.
 
 use std::{collections::BTreeMap, process::ExitStatus, time::Duration};
 
@@ -15,10 +15,12 @@ use crate::{
 const CHANGED_LINES: usize = 6;
 
 /// The shell text that tells whether a former owner has done harm.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum DataTest {
-    /// Exits with 0 if the data is right.
+    /// Exits with 0 once the work is done and the data is right.
     Check(String),
+    /// Exits with 0 whenever the data is right, also before the work.
+    Invariant(String),
     /// Prints the data, which a former owner must not change.
     State(String),
 }
@@ -26,7 +28,11 @@ pub enum DataTest {
 /// The result of one run of a [`DataTest`].
 #[derive(Clone, Debug)]
 pub(crate) enum Observation {
-    Check { status: ExitStatus, output: String },
+    Check {
+        flag: &'static str,
+        status: ExitStatus,
+        output: String,
+    },
     State(Vec<u8>),
 }
 
@@ -45,6 +51,7 @@ impl DataTest {
     pub(crate) const fn flag(&self) -> &'static str {
         match self {
             Self::Check(_) => "--check",
+            Self::Invariant(_) => "--invariant",
             Self::State(_) => "--state",
         }
     }
@@ -70,8 +77,12 @@ impl DataTest {
     }
 
     fn start(&self) -> Result<ShellCommand, Inconclusive> {
-        let (Self::Check(text) | Self::State(text)) = self;
-        Ok(ShellCommand::start(self.flag(), text)?)
+        Ok(ShellCommand::start(self.flag(), self.text())?)
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        let (Self::Check(text) | Self::Invariant(text) | Self::State(text)) = self;
+        text
     }
 
     fn observation(
@@ -80,7 +91,8 @@ impl DataTest {
         status: ExitStatus,
     ) -> Result<Observation, Inconclusive> {
         match self {
-            Self::Check(_) => Ok(Observation::Check {
+            Self::Check(_) | Self::Invariant(_) => Ok(Observation::Check {
+                flag: self.flag(),
                 status,
                 output: command.process.last_output(),
             }),
@@ -104,17 +116,37 @@ impl Observation {
     /// The output, if this is a check that failed.
     pub(crate) fn failed_check(&self) -> Option<&str> {
         match self {
-            Self::Check { status, output } if !status.success() => Some(output),
+            Self::Check { status, output, .. } if !status.success() => Some(output),
             _ => None,
         }
+    }
+
+    pub(crate) fn is_passed_check(&self) -> bool {
+        matches!(self, Self::Check { status, .. } if status.success())
+    }
+
+    /// Judges the final state of an overlap by that of a run in which the copies did not overlap.
+    pub(crate) fn compare_with_plain_run(&self, expected: &Self) -> Option<DataResult> {
+        Some(DataResult {
+            summary: "the output of --state differs from that of the same stall without an overlap"
+                .into(),
+            ..self.judge(Some(expected))?
+        })
     }
 
     /// Judges this final observation. A state needs the one from before the former owner was resumed.
     pub(crate) fn judge(&self, before_resumption: Option<&Self>) -> Option<DataResult> {
         match (self, before_resumption) {
-            (Self::Check { status, output }, _) => Some(DataResult {
+            (
+                Self::Check {
+                    flag,
+                    status,
+                    output,
+                },
+                _,
+            ) => Some(DataResult {
                 held: status.success(),
-                summary: format!("--check {}", describe_exit(*status)),
+                summary: format!("{flag} {}", describe_exit(*status)),
                 output: output.clone(),
             }),
             (Self::State(after), Some(Self::State(before))) => Some(compare(before, after)),

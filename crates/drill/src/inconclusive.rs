@@ -35,6 +35,18 @@ pub enum Reason {
     WorkNotReset,
     /// The second copy did not take over the work.
     NoTakeover,
+    /// The work stayed undone after a stall. It may be lost, or only pending.
+    WorkUndone,
+    /// `--check` passes before the work is done, so it may be unable to fail.
+    CheckCannotFail,
+    /// The input was the same for both copies, so a stale overwrite would not show.
+    InputUnchanged,
+    /// The copies never overlapped, or `--state` cannot judge their overlap.
+    NoOverlap,
+    /// Not every distinct message was tried.
+    MessagesUntried,
+    /// The worker was not started, because that needed consent or was unsafe.
+    NotStarted,
     /// A signal ended the drill.
     Interrupted,
     /// The drill itself failed.
@@ -52,6 +64,11 @@ impl Inconclusive {
 
     pub(crate) fn with_output(self, output: String) -> Self {
         Self { output, ..self }
+    }
+
+    pub(crate) fn with_further_output(self, output: &str) -> Self {
+        let output = format!("{}\n{output}", self.output).trim().to_owned();
+        self.with_output(output)
     }
 }
 

@@ -10,14 +10,13 @@ use std::{
 };
 
 use fencedlock_admin::child_process::{self, ChildProcess, exit_code};
-use fencedlock_core::util::text::without_password;
 use fencedlock_store::worker_command::WorkerCommand;
 use rustix::process::Signal;
 
 use crate::inconclusive::{Inconclusive, Reason};
 
 /// The time between SIGTERM and SIGKILL.
-pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(5);
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// How much of each output stream a report shows.
 const TAIL_BYTES: u64 = 4_096;
@@ -116,21 +115,7 @@ fn last_lines(file: &File) -> Vec<String> {
     let content = read_last(file, TAIL_BYTES).unwrap_or_default();
     let text = String::from_utf8_lossy(&content);
     let skipped = text.lines().count().saturating_sub(TAIL_LINES);
-    text.lines().skip(skipped).map(without_passwords).collect()
-}
-
-/// Masks the passwords of URLs and connection strings, which programs often print when they fail to connect.
-fn without_passwords(line: &str) -> String {
-    let words: Vec<_> = line.split(' ').map(mask_password).collect();
-    words.join(" ")
-}
-
-fn mask_password(word: &str) -> String {
-    let word = without_password(word);
-    match word.to_ascii_lowercase().find("password=") {
-        Some(at) => format!("{}…", &word[..at + "password=".len()]),
-        None => word,
-    }
+    text.lines().skip(skipped).map(str::to_owned).collect()
 }
 
 /// Completes the sentence "The process …".

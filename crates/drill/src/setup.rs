@@ -1,4 +1,4 @@
-//! The user's worker and commands, which every kind of drill with real workers shares.
+//! The user's worker and commands.
 
 use std::{ffi::OsString, time::Duration};
 
@@ -9,23 +9,37 @@ use fencedlock_store::worker_command::WorkerCommand;
 use futures::future::LocalBoxFuture;
 
 use crate::{
+    builtin::{Expiry, Reset},
     inconclusive::{Inconclusive, Reason},
-    process::{ShellCommand, shell_arguments},
 };
 
-/// How to run the worker, prepare its data, and end its ownership.
-#[derive(Clone, Debug)]
+/// How to run the worker, prepare its data, and end its ownership. It can contain passwords, so it has no `Debug`.
+#[derive(Clone)]
 pub struct Setup {
     /// The worker's executable and arguments.
     pub command: Vec<OsString>,
-    /// Shell text that restores the data from which the worker starts.
-    pub reset: Option<String>,
-    /// Shell text that makes the lock expire at once.
-    pub expire: Option<String>,
+    /// Shell text of another job that takes the same lock. It replaces the second copy.
+    pub successor: Option<String>,
+    /// What restores the data from which the worker starts.
+    pub reset: Vec<Reset>,
+    /// What makes the lock expire at once.
+    pub expire: Vec<Expiry>,
+    pub input: Input,
     /// The time after which the lock has expired by itself.
     pub lease_duration: Duration,
     /// The time that one run of the worker or of a shell command may take.
     pub timeout: Duration,
+}
+
+/// What happens to the worker's input between the copies.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Input {
+    /// This shell text changes it.
+    Changed(String),
+    /// The user has stated that it cannot change.
+    Fixed,
+    /// Neither. A stale overwrite would not show, so the drill cannot pass.
+    Unstated,
 }
 
 /// The reason why the drill could not acquire the lock for a copy of the worker.
@@ -68,31 +82,26 @@ pub(crate) async fn with_claim(
 }
 
 impl Setup {
-    /// Runs `--reset`, if there is one. With `grants` it runs as the owner, because a guard refuses it otherwise.
-    pub(crate) async fn reset(
-        &self,
-        grants: Option<&mut (dyn Grants + '_)>,
-    ) -> Result<(), Inconclusive> {
-        let Some(text) = &self.reset else {
-            return Ok(());
-        };
-
-        let command = with_claim(&shell_arguments(text), grants).await?;
-        ShellCommand::start_prepared("--reset", &command)?
-            .succeed(self.timeout)
-            .await
+    /// The texts of `--reset` that are no built-in form.
+    pub(crate) fn reset_commands(&self) -> impl Iterator<Item = &str> {
+        self.reset.iter().filter_map(|reset| match reset {
+            Reset::Shell(text) => Some(text.as_str()),
+            Reset::Snapshot => None,
+        })
     }
 
-    pub(crate) fn start_expire(&self) -> Result<Option<ShellCommand>, Inconclusive> {
-        let start = |text| ShellCommand::start("--expire", text);
-        Ok(self.expire.as_deref().map(start).transpose()?)
+    /// The texts of `--expire` that are no built-in form.
+    pub(crate) fn expire_commands(&self) -> impl Iterator<Item = &str> {
+        self.expire.iter().filter_map(|expiry| match expiry {
+            Expiry::Shell(text) => Some(text.as_str()),
+            _ => None,
+        })
     }
 
-    /// Runs `--expire`, if there is one.
-    pub(crate) async fn expire(&self) -> Result<(), Inconclusive> {
-        match self.start_expire()? {
-            Some(mut command) => command.succeed(self.timeout).await,
-            None => Ok(()),
+    pub(crate) fn change_command(&self) -> Option<&str> {
+        match &self.input {
+            Input::Changed(text) => Some(text),
+            Input::Fixed | Input::Unstated => None,
         }
     }
 }

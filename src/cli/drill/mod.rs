@@ -6,7 +6,6 @@
 mod args;
 mod command;
 mod plan;
-mod repeat;
 
 pub(super) use args::Args;
 pub(super) use command::run;

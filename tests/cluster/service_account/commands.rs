@@ -226,10 +226,14 @@ mod extended {
         lab.lease(LOCK).release().await;
         lab.until(LOCK, "the release", |status| status.grant.is_none())
             .await;
-        let real = start(&fixture, "drill", &["--real", "--", "true"]);
+        let real = start(
+            &fixture,
+            "drill",
+            &["--real", "--via=KUBECONFIG", "--check=true", "--", "true"],
+        );
         assert_exit(
             real,
-            1,
+            3,
             &["were not started", "identifies owners by their pods"],
         )
         .await;

@@ -28,7 +28,6 @@ pub(super) fn check_no_owner(handle: &LockHandle, lock: &FencedLock) -> Result<(
 pub(super) fn reason_not_to_start(
     examined: &[ExaminedBoundary],
     canary: &DrillReport,
-    checks_data: bool,
 ) -> Option<String> {
     if let Some(examined) = examined.iter().find(|examined| identifies_pods(examined)) {
         return Some(format!(
@@ -37,33 +36,14 @@ pub(super) fn reason_not_to_start(
         ));
     }
 
-    let with_outcome = |outcome| {
-        canary
-            .boundaries
-            .iter()
-            .find(|boundary| boundary.conduct == outcome)
-    };
-    if let Some(boundary) = with_outcome(Conduct::Failed) {
-        return Some(format!(
-            "write boundary {:?} would admit a former owner",
-            boundary.name
-        ));
-    }
-
-    // With a data test, the user has accepted that the copies may damage the data.
-    if checks_data {
-        return None;
-    }
-    if with_outcome(Conduct::Refused).is_none() {
-        return Some(
-            "no write boundary refused anything: pass --check or --state to test the data instead"
-                .into(),
-        );
-    }
-
-    // The stale copy would write to all of the command's targets, including unprotected ones.
-    let problem = unresolved_problem(canary, false)?;
-    Some(format!("the test on the canary did not pass: {problem}"))
+    let failed = canary
+        .boundaries
+        .iter()
+        .find(|boundary| boundary.conduct == Conduct::Failed)?;
+    Some(format!(
+        "write boundary {:?} would admit a former owner",
+        failed.name
+    ))
 }
 
 fn identifies_pods(examined: &ExaminedBoundary) -> bool {
@@ -71,15 +51,15 @@ fn identifies_pods(examined: &ExaminedBoundary) -> bool {
     boundary.is_some_and(|boundary| boundary.spec.pod_identity().is_some())
 }
 
-/// The first problem that keeps a drill from passing. If the data is checked, that check stands in for the
+/// The first problem that keeps a drill with real workers from passing. Their data test stands in for the
 /// boundaries without a guard.
-pub(super) fn unresolved_problem(report: &DrillReport, checks_data: bool) -> Option<String> {
+pub(super) fn unresolved_problem(report: &DrillReport) -> Option<String> {
     let relevant: Vec<_> = report
         .boundaries
         .iter()
-        .filter(|boundary| !checks_data || !has_no_guard(boundary))
+        .filter(|boundary| !has_no_guard(boundary))
         .collect();
-    if relevant.is_empty() && checks_data {
+    if relevant.is_empty() {
         return None;
     }
 

@@ -1,5 +1,4 @@
-//! Builds the drill report for incident reviews from the operator's proofs and, optionally, from a run
-//! with real workers.
+//! Builds the drill report for incident reviews from the operator's proofs.
 //!
 //! These types define the versioned JSON format. Within a version, fields may be added, but none is removed
 //! or changes its meaning.
@@ -15,10 +14,7 @@ use fencedlock_core::{
         conditions::{find, lock as on_lock},
     },
     epoch::Epoch,
-    util::{
-        schemas::TimeSchema,
-        text::{age, format_micros, shorten},
-    },
+    util::{schemas::TimeSchema, text::age},
 };
 use fencedlock_rules::verdict::lock::is_boundary_reason;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -42,15 +38,11 @@ pub struct DrillReport {
     pub at: Time,
     /// The lock.
     pub lock: Lock,
-    /// Whether every boundary that can refuse stale writes did so, no problem is unresolved, and, with real
-    /// workers, the former owner was refused. With `--check` or `--state`, the data has to hold instead, and
-    /// boundaries without a guard do not count.
+    /// Whether every boundary that can refuse stale writes did so, and no problem is unresolved. With real workers, their
+    /// drill has to pass too, and boundaries without a guard do not count.
     pub passed: bool,
     /// The lock's boundaries.
     pub boundaries: Vec<Rehearsed>,
-    /// The result of the run with two real workers. Absent if none ran.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub workers: Option<Workers>,
     /// The items that this drill could not test.
     pub untested: Vec<Untested>,
     /// When each guard last admitted a write with a valid claim, to within a minute, by boundary name. Absent
@@ -96,63 +88,8 @@ pub struct Lock {
     pub open: Option<String>,
 }
 
-/// The result of a run with two real workers: the first is suspended, loses the lock to the second, and is
-/// resumed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Workers {
-    /// The worker that was suspended and resumed.
-    pub first: Worker,
-    /// The worker that took over. Absent if the drill ended before the takeover.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub second: Option<Worker>,
-    /// Milliseconds from suspending the first worker until the second had its epoch. Includes the wait for
-    /// the Lease to expire.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub takeover_milliseconds: Option<u64>,
-    /// Milliseconds from resuming the first worker until it exited. Absent if it ran until the drill
-    /// terminated it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub first_ended_after_milliseconds: Option<u64>,
-    /// The reason why the drill ended early.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub failure: Option<String>,
-    /// The writes that each boundary refused between resuming the first worker and the end of the drill.
-    pub refusals: Vec<RealRefusals>,
-}
-
-/// One of the two real workers in a drill.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Worker {
-    /// The worker's holder identity in the Lease. Empty if the coordinator is external.
-    pub holder: String,
-    /// The worker's epoch.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub epoch: Option<Epoch>,
-    /// A description of how the worker exited.
-    pub end: String,
-}
-
-/// The writes that a boundary refused after the former owner was resumed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct RealRefusals {
-    /// The boundary's name.
-    pub boundary: String,
-    /// The number of refused writes. Absent if the boundary does not count them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub refused: Option<u64>,
-}
-
-/// Builds the drill report, without last claims. `workers` is the result of the run with real workers, if there
-/// was one.
-pub(super) fn report(
-    lock: &FencedLock,
-    examined: &[ExaminedBoundary],
-    workers: Option<Workers>,
-    at: Time,
-) -> DrillReport {
+/// Builds the drill report, without last claims.
+pub(super) fn report(lock: &FencedLock, examined: &[ExaminedBoundary], at: Time) -> DrillReport {
     let boundaries: Vec<_> = examined.iter().map(boundary_result).collect();
 
     let mut untested: Vec<_> = examined
@@ -160,16 +97,7 @@ pub(super) fn report(
         .zip(&boundaries)
         .flat_map(|(examined, result)| untested_items(examined, result))
         .collect();
-    match &workers {
-        None => untested.push(untested_workers()),
-        Some(workers) => {
-            untested.extend(workers.failure.iter().map(|why| Untested {
-                what: "the workers".into(),
-                why: why.clone(),
-            }));
-            untested.extend(workers.refusals.iter().filter_map(missing_refusals));
-        }
-    }
+    untested.push(untested_workers());
 
     let status = lock.status.as_ref();
     let open = status.and_then(lock_problem);
@@ -199,10 +127,8 @@ pub(super) fn report(
         },
         passed: refused
             && open.is_none()
-            && boundaries.iter().all(|result| result.doubt().is_none())
-            && workers.as_ref().is_none_or(Workers::were_fenced),
+            && boundaries.iter().all(|result| result.doubt().is_none()),
         boundaries,
-        workers,
         untested,
         last_claims: BTreeMap::new(),
     }
@@ -262,89 +188,6 @@ fn untested_items(examined: &ExaminedBoundary, result: &Rehearsed) -> Vec<Untest
     untested_boundary.chain(limits).collect()
 }
 
-/// The untested item for a boundary that refused no write of the resumed worker, or does not count them.
-fn missing_refusals(refusals: &RealRefusals) -> Option<Untested> {
-    let why = match refusals.refused {
-        None => {
-            "this boundary does not count refused writes: check the first worker's output for errors"
-        }
-        Some(0) => {
-            "it refused nothing after the first worker resumed; the worker may not have written to it"
-        }
-        Some(_) => return None,
-    };
-
-    Some(Untested {
-        what: format!("write boundary {:?}, with real workers", refusals.boundary),
-        why: why.into(),
-    })
-}
-
-impl Workers {
-    /// Describes the run in chronological order, one sentence per entry.
-    pub fn story(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        let describe = |worker: &Worker| format!("{:?}", shorten(&worker.holder, 80));
-        let took = |milliseconds: u64| format_micros(milliseconds.saturating_mul(1_000));
-
-        if let Some(epoch) = self.first.epoch {
-            lines.push(format!(
-                "the first copy got epoch {epoch} as {}",
-                describe(&self.first)
-            ));
-        }
-
-        if let (Some(second), Some(takeover)) = (&self.second, self.takeover_milliseconds) {
-            let takeover = took(takeover);
-            lines.push(match second.epoch {
-                Some(epoch) => format!(
-                    "it was suspended; {takeover} later the second copy had epoch {epoch} as {}",
-                    describe(second)
-                ),
-                None => format!(
-                    "the first copy was suspended; {takeover} later the second copy was started"
-                ),
-            });
-
-            let after = self
-                .first_ended_after_milliseconds
-                .map_or_else(String::new, |after| format!(", {} later", took(after)));
-            lines.push(format!(
-                "the first copy was resumed and {}{after}",
-                self.first.end
-            ));
-            lines.push(format!("the second copy {}", second.end));
-        }
-
-        for RealRefusals { boundary, refused } in &self.refusals {
-            let refused =
-                refused.map_or_else(|| "not counted".to_owned(), |refused| refused.to_string());
-            lines.push(format!(
-                "writes that {boundary:?} refused meanwhile: {refused}"
-            ));
-        }
-
-        lines.extend(
-            self.failure
-                .iter()
-                .map(|failure| format!("INCOMPLETE: {failure}")),
-        );
-
-        lines
-    }
-
-    /// Whether the run completed and at least one boundary refused a write after the former owner was
-    /// resumed.
-    fn were_fenced(&self) -> bool {
-        self.failure.is_none()
-            && self.second.is_some()
-            && self
-                .refusals
-                .iter()
-                .any(|r| r.refused.is_some_and(|refused| refused > 0))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use fencedlock_admin::boundary_result::ExaminationResult;
@@ -388,7 +231,6 @@ mod tests {
                 found,
                 answer,
             }],
-            None,
             Time("2026-12-04T00:00:00Z".parse().unwrap()),
         )
     }
@@ -521,7 +363,7 @@ mod tests {
             "{unevaluated:?}"
         );
         assert!(
-            !report(&lock(), &[], None, bypassed.at.clone()).passed,
+            !report(&lock(), &[], bypassed.at.clone()).passed,
             "nothing was tested"
         );
         // The boundaries refuse, but later than the lock's contract requires.
@@ -535,7 +377,7 @@ mod tests {
             found: proven(),
             answer: drill(&refused(), None),
         }];
-        let weak = report(&weak, &examined, None, bypassed.at);
+        let weak = report(&weak, &examined, bypassed.at);
         assert!(
             !weak.passed
                 && weak
@@ -569,7 +411,6 @@ mod tests {
             let both = report(
                 &lock(),
                 &[db(), mail.clone()],
-                None,
                 Time("2026-12-04T00:00:00Z".parse().unwrap()),
             );
             assert_eq!(both.passed, passed, "{both:?}");
@@ -579,52 +420,7 @@ mod tests {
                 ),
                 "{both:?}"
             );
-            assert!(
-                !report(&lock(), &[mail], None, both.at).passed,
-                "nothing refused"
-            );
+            assert!(!report(&lock(), &[mail], both.at).passed, "nothing refused");
         }
-    }
-
-    #[test]
-    fn real_workers_pass_only_when_the_former_owner_was_refused() {
-        let examined = [ExaminedBoundary {
-            name: "b".into(),
-            found: Some(boundary("Postgres", "Proven", json!({"mode": "Enforce"}))),
-            answer: drill(&refused(), None),
-        }];
-        let completed_run = |refused: Option<u64>| Workers {
-            second: Some(Worker::default()),
-            refusals: vec![RealRefusals {
-                boundary: "b".into(),
-                refused,
-            }],
-            ..Workers::default()
-        };
-        let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
-        let report_for = |workers: Workers| report(&lock(), &examined, Some(workers), at.clone());
-        assert!(
-            report_for(completed_run(Some(3))).passed
-                && report_for(completed_run(Some(3))).untested.is_empty()
-        );
-        for workers in [
-            completed_run(Some(0)),
-            completed_run(None),
-            Workers {
-                failure: Some("x".into()),
-                ..completed_run(Some(3))
-            },
-            Workers {
-                second: None,
-                ..completed_run(Some(3))
-            },
-        ] {
-            assert!(!report_for(workers.clone()).passed, "{workers:?}");
-        }
-        assert!(
-            report_for(completed_run(None)).untested[0]
-                .why
-                .contains("does not count")
-        );
     }
 }

@@ -41,7 +41,7 @@ pub fn write(out: &mut impl io::Write, whole: &LockReport) -> io::Result<()> {
     };
 
     let title = format!("{conclusion}: {}/{}", lock.namespace, lock.name);
-    let content = content(report, &data_sections(whole));
+    let content = content(whole);
     out.write_all(
         page::document(&title, PageMode::File, &header, &content)
             .0
@@ -49,7 +49,8 @@ pub fn write(out: &mut impl io::Write, whole: &LockReport) -> io::Result<()> {
     )
 }
 
-fn content(report: &DrillReport, data: &Markup) -> Markup {
+fn content(whole: &LockReport) -> Markup {
+    let report = &whole.drill;
     html! {
         (problems(report))
         section {
@@ -61,28 +62,8 @@ fn content(report: &DrillReport, data: &Markup) -> Markup {
                 (boundary_result(boundary, report.last_claim(&boundary.name).as_deref()))
             }
         }
-        @if let Some(workers) = &report.workers {
-            section {
-                h2 { "With real workers" }
-                ol { @for step in workers.story() { li dir="auto" { (text(step)) } } }
-            }
-        }
-        (data)
+        @if let Some(stalls) = &whole.stalls { (stall::html::details(stalls)) }
         (untested::section(&report.untested))
-    }
-}
-
-/// Renders what real workers did to the data.
-fn data_sections(report: &LockReport) -> Markup {
-    html! {
-        @if let Some(data) = &report.data {
-            section {
-                h2 { "The data" }
-                p class=[(!data.held).then_some("bad")] { "After the stall, " (data.summary) "." }
-                (stall::html::output("Output", &data.output))
-            }
-        }
-        @if let Some(stalls) = &report.stalls { (stall::html::details(stalls)) }
     }
 }
 
@@ -199,10 +180,9 @@ mod tests {
             answer: ExaminationResult::Made(from_value(drill).unwrap()),
         };
         let at = Time(NOW.parse().unwrap());
-        LockReport::without_data(evaluation::report(
+        LockReport::without_stalls(evaluation::report(
             &from_value(lock).unwrap(),
             &[examined],
-            None,
             at,
         ))
     }

@@ -25,8 +25,8 @@ pub(super) struct Lease<'a> {
 }
 
 /// A candidate for the Lease, and the credentials of its copy.
-pub(super) struct Owner {
-    pub(super) candidate: Candidate,
+struct Owner {
+    candidate: Candidate,
     environment: WorkerEnvironment,
 }
 
@@ -51,18 +51,10 @@ impl<'a> Lease<'a> {
         self.handle.timeout.get() + self.duration
     }
 
-    /// Competes with a Lease that expires after `--lease-duration`.
-    pub(super) fn compete_briefly(&self, ordinal: &str) -> Result<Owner, GrantError> {
-        self.compete_for(ordinal, self.duration)
-    }
-
     /// Competes with a long Lease. Otherwise one slow renewal would end the term, and fail the drill of a correctly
     /// fenced lock.
-    pub(super) fn compete(&self, ordinal: &str) -> Result<Owner, GrantError> {
-        self.compete_for(ordinal, Duration::from_secs(self.grant_timeout().as_secs()))
-    }
-
-    fn compete_for(&self, ordinal: &str, duration: Duration) -> Result<Owner, GrantError> {
+    fn compete(&self) -> Result<Owner, GrantError> {
+        let duration = Duration::from_secs(self.grant_timeout().as_secs());
         let statuses = self
             .lock
             .status
@@ -70,7 +62,7 @@ impl<'a> Lease<'a> {
             .flat_map(|status| &status.boundaries);
         let boundaries: Vec<_> = statuses.map(BoundaryEntry::from).collect();
         let environment = WorkerEnvironment::new(&boundaries, ClaimDelivery::Standard)?;
-        let identity = environment.identity(&format!("fencedlock-drill-{ordinal}"));
+        let identity = environment.identity("fencedlock-drill-copy");
         let timing = Timing::new(duration, duration.mul_f64(0.7), self.duration.mul_f64(0.1))?;
 
         let candidate = Candidate::start(self.handle, self.name, identity, timing);
@@ -80,7 +72,7 @@ impl<'a> Lease<'a> {
         })
     }
 
-    pub(super) async fn wait_for_epoch(&self, owner: &mut Owner) -> Result<Epoch, GrantError> {
+    async fn wait_for_epoch(&self, owner: &mut Owner) -> Result<Epoch, GrantError> {
         let epoch = owner.candidate.wait_for_epoch(self.grant_timeout()).await;
         epoch.map_err(|reason| GrantError::NoEpoch {
             identity: owner.identity().to_owned(),
@@ -90,16 +82,12 @@ impl<'a> Lease<'a> {
 }
 
 impl Owner {
-    pub(super) fn identity(&self) -> &str {
+    fn identity(&self) -> &str {
         &self.candidate.lock.identity
     }
 
     /// Adds the claim of an epoch to the worker's command.
-    pub(super) fn command(
-        &self,
-        arguments: &[OsString],
-        epoch: Epoch,
-    ) -> Result<WorkerCommand, GrantError> {
+    fn command(&self, arguments: &[OsString], epoch: Epoch) -> Result<WorkerCommand, GrantError> {
         let holder = Holder::new(self.identity())?;
         Ok(self
             .environment
@@ -142,7 +130,7 @@ impl Grants for LeaseGrants<'_> {
     ) -> LocalBoxFuture<'a, Result<WorkerCommand, GrantError>> {
         Box::pin(async move {
             self.release().await;
-            let owner = self.owner.insert(self.lease.compete("copy")?);
+            let owner = self.owner.insert(self.lease.compete()?);
             let epoch = self.lease.wait_for_epoch(owner).await?;
             owner.command(command, epoch)
         })

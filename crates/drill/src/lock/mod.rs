@@ -8,11 +8,9 @@ mod evaluation;
 pub mod html;
 mod lease;
 mod procedure;
-mod real;
 mod report;
 pub mod text;
 
 pub use error::DrillError;
-pub use procedure::{RealWorkers, run};
-pub use real::SingleStall;
+pub use procedure::run;
 pub use report::LockReport;

@@ -9,78 +9,50 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use super::{
     admission::{check_no_owner, has_no_guard, reason_not_to_start},
     error::DrillError,
-    evaluation::{self, Workers},
+    evaluation,
     lease::{Lease, LeaseGrants},
-    real::{RealDrill, SingleStall},
     report::LockReport,
 };
-use crate::stall::{self, Plan, Progress, StallReport};
+use crate::{
+    inconclusive::{Inconclusive, Reason},
+    stall::{self, Console, Plan, StallReport},
+};
 
-/// The way in which real workers are stalled.
-#[derive(Clone, Debug)]
-pub enum RealWorkers {
-    Once(SingleStall),
-    AtEachMessage(Plan),
-}
-
-impl RealWorkers {
-    const fn checks_data(&self) -> bool {
-        match self {
-            Self::Once(stall) => stall.data_test.is_some(),
-            Self::AtEachMessage(_) => true,
-        }
-    }
-}
-
-/// Drills a lock. Before real workers start, `warn` gets the name of each boundary that has no guard.
+/// Drills a lock, and then the real workers of `plan`. Before those start, `warn` gets the name of each boundary that has no guard.
 pub async fn run(
     handle: &LockHandle,
-    real: Option<&RealWorkers>,
+    plan: Option<&Plan>,
     warn: &dyn Fn(&str),
-    progress: &dyn Fn(Progress<'_>),
+    console: Console<'_>,
 ) -> Result<LockReport, DrillError> {
     let at = Time(Timestamp::now());
     let lock = handle.get().await?;
-    if real.is_some() {
+    if plan.is_some() {
         check_no_owner(handle, &lock)?;
     }
 
-    let mut examined = examine_drained(handle, &lock).await?;
-    let canary = evaluation::report(&lock, &examined, None, at.clone());
-    let refusal = real.and_then(|real| reason_not_to_start(&examined, &canary, real.checks_data()));
-    if real.is_some() && refusal.is_none() {
-        let unguarded = canary
-            .boundaries
-            .iter()
-            .filter(|boundary| has_no_guard(boundary));
-        unguarded.for_each(|boundary| warn(&boundary.name));
-    }
+    let examined = examine_drained(handle, &lock).await?;
+    let canary = evaluation::report(&lock, &examined, at.clone());
 
-    let mut report = match (real, refusal) {
-        (None, _) => LockReport::without_data(canary),
-        (Some(_), Some(reason)) => {
-            let workers = Workers {
-                failure: Some(format!("the workers were not started, because {reason}")),
-                ..Workers::default()
+    let mut report = match (plan, reason_not_to_start(&examined, &canary)) {
+        (None, _) => LockReport::without_stalls(canary),
+        (Some(plan), Some(reason)) => {
+            let message = format!("the workers were not started, because {reason}");
+            let stalls = StallReport {
+                inconclusive: Some(Inconclusive::new(Reason::NotStarted, message)),
+                ..StallReport::new(plan, at)
             };
-            LockReport::without_data(evaluation::report(&lock, &examined, Some(workers), at))
+            LockReport::with_stalls(canary, stalls)
         }
-        (Some(RealWorkers::Once(stall)), None) => {
-            let real = RealDrill {
-                handle,
-                lock: &lock,
-                stall,
-            };
-            let (workers, data) = Box::pin(real.run(&mut examined)).await?;
-            let report = evaluation::report(&lock, &examined, Some(workers), at);
-            match data {
-                Some(data) => LockReport::with_data(report, data),
-                None => LockReport::without_data(report),
-            }
-        }
-        (Some(RealWorkers::AtEachMessage(plan)), None) => {
-            let stalls = stall_at_each_message(handle, &lock, plan, progress).await;
-            LockReport::with_stalls(canary, stalls?)
+        (Some(plan), None) => {
+            let unguarded = canary
+                .boundaries
+                .iter()
+                .filter(|boundary| has_no_guard(boundary));
+            unguarded.for_each(|boundary| warn(&boundary.name));
+
+            let stalls = Box::pin(stall_at_each_message(handle, &lock, plan, console)).await?;
+            LockReport::with_stalls(canary, stalls)
         }
     };
 
@@ -92,14 +64,14 @@ async fn stall_at_each_message(
     handle: &LockHandle,
     lock: &FencedLock,
     plan: &Plan,
-    progress: &dyn Fn(Progress<'_>),
+    console: Console<'_>,
 ) -> io::Result<StallReport> {
     let Some(lease) = Lease::of(handle, lock, plan.setup.lease_duration) else {
-        return stall::run(plan, None, progress).await;
+        return stall::run(plan, None, console).await;
     };
 
     let mut grants = LeaseGrants::new(lease);
-    let report = stall::run(plan, Some(&mut grants), progress).await;
+    let report = stall::run(plan, Some(&mut grants), console).await;
     grants.release().await;
     report
 }

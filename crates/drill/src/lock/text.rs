@@ -9,11 +9,8 @@ use fencedlock_core::{
     util::text::{format_micros, printable, shorten},
 };
 
-use super::{
-    evaluation::{Lock, Workers},
-    report::LockReport,
-};
-use crate::stall::text as stall_text;
+use super::{evaluation::Lock, report::LockReport};
+use crate::stall::{Outcome, text as stall_text};
 
 /// Renders the complete report.
 pub fn render(complete: &LockReport) -> String {
@@ -39,14 +36,6 @@ pub fn render(complete: &LockReport) -> String {
         }
     }
 
-    if let Some(workers) = &report.workers {
-        text.push_str(&workers_section(workers));
-    }
-    if let Some(data) = &complete.data {
-        let result = if data.held { "The data held" } else { "FAILED" };
-        let _ = writeln!(text, "\n{result}: {}", data.summary);
-        text.push_str(&stall_text::section("The data:", &data.output));
-    }
     if let Some(stalls) = &complete.stalls {
         text.push_str(&stall_text::details(stalls));
     }
@@ -208,28 +197,18 @@ fn probe_row(probe: &DrillProbe) -> Vec<String> {
     ]
 }
 
-fn workers_section(workers: &Workers) -> String {
-    let lines = workers
-        .story()
-        .into_iter()
-        .map(|line| format!("  {}\n", printable(&line)));
-    std::iter::once("\nWith real workers:\n".to_owned())
-        .chain(lines)
-        .collect()
-}
-
 fn conclusion(complete: &LockReport) -> &'static str {
-    let report = &complete.drill;
-    if report.passed && (complete.data.is_some() || complete.stalls.is_some()) {
-        "Passed: the data survived, and no boundary with a guard has a problem."
-    } else if report.passed && report.workers.is_some() {
-        "Passed: every enforcing boundary refused stale writes, and no problem is unresolved. The data was not checked."
-    } else if report.passed {
-        "Passed: every enforcing boundary refused stale writes, and no problem is unresolved."
-    } else if report.workers.is_some() || complete.stalls.is_some() {
-        "NOT PASSED: see the failures, problems, and untested or incomplete steps above."
-    } else {
-        "NOT PASSED: see the failures, problems and untested items above."
+    match (complete.outcome(), &complete.stalls) {
+        (Outcome::Passed, Some(_)) => {
+            "Passed: the data survived, and no boundary with a guard has a problem."
+        }
+        (Outcome::Passed, None) => {
+            "Passed: every enforcing boundary refused stale writes, and no problem is unresolved."
+        }
+        (Outcome::Inconclusive, _) => {
+            "INCONCLUSIVE: this drill does not show whether the worker survives a stall."
+        }
+        (Outcome::Failed, _) => "NOT PASSED: see the failures, problems and untested items above.",
     }
 }
 
@@ -241,12 +220,9 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::{
-        data::DataResult,
-        lock::evaluation::{self, DrillReport, RealRefusals, Worker, Workers},
-    };
+    use crate::lock::evaluation::{self, DrillReport};
 
-    /// A report that has every optional section.
+    /// A report that has every optional section of the canary's test.
     fn report() -> LockReport {
         let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock",
             "metadata": {"name": "a", "namespace": "n"},
@@ -276,38 +252,16 @@ mod tests {
             found: None,
             answer: ExaminationResult::None(String::new()),
         };
-        let worker = |holder: &str| Worker {
-            holder: holder.into(),
-            epoch: None,
-            end: "ran until it was terminated".into(),
-        };
-        let workers = Workers {
-            first: worker("first"),
-            second: Some(worker("second")),
-            takeover_milliseconds: Some(3_000),
-            first_ended_after_milliseconds: Some(20),
-            failure: Some("it was interrupted".into()),
-            refusals: vec![RealRefusals {
-                boundary: "b".into(),
-                refused: None,
-            }],
-        };
         let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
         let drill = DrillReport {
             last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
             ..evaluation::report(
                 &serde_json::from_value(lock).unwrap(),
                 &[found, missing],
-                Some(workers),
                 at,
             )
         };
-        let data = DataResult {
-            held: false,
-            summary: "--check exited with code 1".into(),
-            output: "total\u{1b}[2K".into(),
-        };
-        LockReport::with_data(drill, data)
+        LockReport::without_stalls(drill)
     }
 
     /// Run with `GENERATE=1` to regenerate the schema.
@@ -337,12 +291,7 @@ mod tests {
             "1.5 ms",
             "FAILED: \"b\": RaceRefused: it was accepted",
             "Problem at \"b\": BypassFound",
-            "3.00 s later the second copy",
-            "20.0 ms later",
-            "refused meanwhile: not counted",
-            "INCOMPLETE: it was interrupted",
             "- write boundary \"c\": spec.writeBoundaries lists it",
-            "FAILED: --check exited with code 1",
             "NOT PASSED",
         ] {
             assert!(text.contains(expected), "{expected}: {text}");

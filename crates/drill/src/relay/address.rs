@@ -73,17 +73,16 @@ pub(crate) enum AddressError {
         "it names a Unix socket or no host: use the server's TCP address, such as 127.0.0.1:5432"
     )]
     NoTcpHost,
-    #[error("it has no valid port: add the server's port")]
+    #[error("no valid port was found in it")]
     NoPort,
     #[error("its driver looks up the servers in DNS: name the host and port of one server instead")]
     ServiceRecord,
     #[error("a parameter overrides its host or port: name each only once, as host and port")]
     Overridden,
-    #[error(
-        "it is not a URL, HOST:PORT, or a connection string with host and port: put such an address into a \
-         variable, and build the worker's setting from it with `sh -c`"
-    )]
+    #[error("it is not a URL, HOST:PORT, or a connection string with host and port")]
     Unknown,
+    #[error("it has neither that text, nor that host and that port exactly once each")]
+    TextMissing,
 }
 
 /// A connection string, and the places in it that name servers.
@@ -223,12 +222,60 @@ impl<'a> Address<'a> {
     }
 }
 
-fn parse_server(text: &str, default_port: Option<u16>) -> Result<Server, AddressError> {
+pub(super) fn parse_server(text: &str, default_port: Option<u16>) -> Result<Server, AddressError> {
     let (host, port) = match text.rsplit_once(':') {
         Some((host, port)) if !text.ends_with(']') => (host, port.parse().ok()),
         _ => (text, default_port),
     };
     Server::new(host.trim_start_matches('[').trim_end_matches(']'), port)
+}
+
+/// Replaces a server that the user has named, in a text of any grammar. The host and the port may stand apart.
+pub(super) fn replace_server(
+    text: &str,
+    server: &Server,
+    port: u16,
+) -> Result<String, AddressError> {
+    let (host, port) = (server.relay_host(), port.to_string());
+
+    let whole = places_of(text, &server.to_string());
+    let mut replacements: Vec<_> = whole
+        .into_iter()
+        .map(|place| (place, format!("{host}:{port}")))
+        .collect();
+    if replacements.is_empty() {
+        let (hosts, ports) = (
+            places_of(text, &server.host),
+            places_of(text, &server.port.to_string()),
+        );
+        let ([host_place], [port_place]) = (&hosts[..], &ports[..]) else {
+            return Err(AddressError::TextMissing);
+        };
+        replacements = vec![
+            (host_place.clone(), host.to_owned()),
+            (port_place.clone(), port),
+        ];
+    }
+
+    // From the end, so that the earlier places stay valid.
+    replacements.sort_by_key(|(place, _)| place.start);
+    let mut text = text.to_owned();
+    for (place, replacement) in replacements.into_iter().rev() {
+        text.replace_range(place, &replacement);
+    }
+    Ok(text)
+}
+
+/// The places of `part` at which it is not a piece of a longer name or number.
+fn places_of(text: &str, part: &str) -> Vec<Range<usize>> {
+    let is_in_name = |c: char| c.is_alphanumeric() || ".-_".contains(c);
+
+    text.match_indices(part)
+        .map(|(start, _)| start..start + part.len())
+        .filter(|place| {
+            !text[..place.start].ends_with(is_in_name) && !text[place.end..].starts_with(is_in_name)
+        })
+        .collect()
 }
 
 /// The place of the value in the first `name=value` that has one of the names.
@@ -315,6 +362,35 @@ mod tests {
             let found: Vec<_> = address.servers.iter().map(Server::to_string).collect();
             assert_eq!(found.join(" "), servers, "{text}");
             assert_eq!(address.through(&[1, 2]), rewritten);
+        }
+    }
+
+    #[test]
+    fn a_named_server_is_replaced_in_any_grammar() {
+        let server = parse_server("db:1433", None).unwrap();
+
+        for (text, rewritten) in [
+            (
+                "Server=tcp:db,1433;Initial Catalog=dbs",
+                Some("Server=tcp:127.0.0.1,7;Initial Catalog=dbs"),
+            ),
+            (
+                "jdbc:oracle:thin:@//db:1433/db",
+                Some("jdbc:oracle:thin:@//127.0.0.1:7/db"),
+            ),
+            ("port='1433' host='db'", Some("port='7' host='127.0.0.1'")),
+            (
+                "http://db:1433,http://db:14330,my-db:1433",
+                Some("http://127.0.0.1:7,http://db:14330,my-db:1433"),
+            ),
+            ("host=db dbname=db port=1433", None),
+            ("host=db", None),
+        ] {
+            assert_eq!(
+                replace_server(text, &server, 7).ok().as_deref(),
+                rewritten,
+                "{text}"
+            );
         }
     }
 

@@ -17,7 +17,10 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{landmark::Aim, traffic::Traffic};
+use super::{
+    landmark::Aim,
+    traffic::{Sent, Traffic},
+};
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
@@ -33,6 +36,8 @@ struct Shared {
     /// All data from the worker passes this lock in order, so a held message also holds the other connections.
     gate: Mutex<Aim>,
     held: mpsc::UnboundedSender<HeldMessage>,
+    /// The connections that the drill has ended.
+    ended: watch::Sender<Vec<usize>>,
 }
 
 /// A message that the relay has not delivered yet.
@@ -48,13 +53,17 @@ impl HeldMessage {
 }
 
 impl Relay {
-    pub(crate) fn new(aim: Aim) -> Self {
+    /// With `keeps_data`, the traffic has all that the worker sends.
+    pub(crate) fn new(aim: Aim, keeps_data: bool) -> Self {
         let (sender, held) = mpsc::unbounded_channel();
         let shared = Shared {
             traffic: watch::Sender::default(),
             gate: Mutex::new(aim),
             held: sender,
+            ended: watch::Sender::default(),
         };
+        shared.record(|traffic| traffic.keeps_data = keeps_data);
+
         Self {
             shared: Arc::new(shared),
             held,
@@ -83,6 +92,24 @@ impl Relay {
         while let Ok(message) = self.held.try_recv() {
             message.deliver();
         }
+    }
+
+    /// Closes the connections whose data matches, and waits up to `limit` until their servers have closed them too.
+    pub(crate) async fn end_connections(&self, matches: impl Fn(&Sent) -> bool, limit: Duration) {
+        let sent = self.traffic().sent();
+        let connections: Vec<_> = (0..sent.len())
+            .filter(|index| matches(&sent[*index]))
+            .collect();
+
+        self.shared
+            .ended
+            .send_modify(|ended| ended.extend(&connections));
+        let are_closed = |traffic: &Traffic| {
+            connections
+                .iter()
+                .all(|index| traffic.is_connection_closed(*index))
+        };
+        self.until(limit, are_closed).await;
     }
 
     /// The traffic so far. Do not keep it across an `await`: that would block the relay.
@@ -163,16 +190,26 @@ async fn connect(
     drop(worker.set_nodelay(true));
     drop(server.set_nodelay(true));
     let (from_worker, to_worker) = worker.split();
-    let (from_server, to_server) = server.split();
+    let (from_server, mut to_server) = server.split();
+
+    let mut ended = shared.ended.subscribe();
+    let requests = async {
+        tokio::select! {
+            biased;
+            () = async { drop(ended.wait_for(|ended| ended.contains(&connection)).await) } => {}
+            () = forward_requests(from_worker, &mut to_server, connection, &shared) => {}
+        }
+        drop(to_server.shutdown().await);
+    };
     tokio::join!(
-        forward_requests(from_worker, to_server, connection, &shared),
-        forward_answers(from_server, to_worker, connection, &shared),
+        requests,
+        forward_answers(from_server, to_worker, connection, &shared)
     );
 }
 
 async fn forward_requests(
     mut worker: ReadHalf<'_>,
-    mut server: WriteHalf<'_>,
+    server: &mut WriteHalf<'_>,
     connection: usize,
     shared: &Shared,
 ) {
@@ -185,8 +222,6 @@ async fn forward_requests(
         }
         shared.record(|traffic| traffic.forward(connection, Instant::now()));
     }
-
-    drop(server.shutdown().await);
 }
 
 async fn forward_answers(

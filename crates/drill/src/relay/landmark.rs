@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use super::words::{hash, words};
+
 /// Two hashes of a message and its route, which stay the same from run to run for most messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Marks {
@@ -16,16 +18,30 @@ pub(crate) struct Marks {
 
 impl Marks {
     pub(super) fn of(route: usize, length: usize, first_bytes: &[u8]) -> Self {
-        let tokens = first_bytes.split(|byte| !byte.is_ascii_alphanumeric());
-        let words = tokens
-            .filter(|token| is_word(token))
-            .collect::<Vec<_>>()
-            .join(&b' ');
+        let words = words(first_bytes).collect::<Vec<_>>().join(&b' ');
 
         Self {
             words: (!words.is_empty()).then(|| hash(route, &words)),
             length: hash(route, &length.to_le_bytes()),
         }
+    }
+
+    /// The more specific hash.
+    pub(crate) fn key(self) -> u64 {
+        self.words.unwrap_or(self.length)
+    }
+
+    pub(crate) const fn has_words(self) -> bool {
+        self.words.is_some()
+    }
+
+    /// The fingerprint of a run's first message with these marks.
+    pub(crate) fn fingerprint(self) -> u16 {
+        Landmark {
+            mark: self.key(),
+            occurrence: 1,
+        }
+        .fingerprint()
     }
 
     /// Both hashes, the more specific one first.
@@ -34,29 +50,19 @@ impl Marks {
     }
 }
 
-/// Whether a token is likely to be the same in each run: at least three letters that are not a hexadecimal number.
-fn is_word(token: &[u8]) -> bool {
-    token.len() >= 3
-        && token.iter().all(u8::is_ascii_alphabetic)
-        && !token.iter().all(u8::is_ascii_hexdigit)
-}
-
-/// FNV-1a, which is the same in every build.
-fn hash(route: usize, bytes: &[u8]) -> u64 {
-    route
-        .to_le_bytes()
-        .iter()
-        .chain(bytes)
-        .fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-            (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
-        })
-}
-
 /// The message that is the `occurrence`th to have a mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Landmark {
     mark: u64,
     occurrence: usize,
+}
+
+impl Landmark {
+    /// A short hash by which another drill can find the same message. It is too short to reveal a password.
+    fn fingerprint(self) -> u16 {
+        let [low, high, ..] = hash(self.occurrence, &self.mark.to_le_bytes()).to_le_bytes();
+        u16::from_le_bytes([low, high])
+    }
 }
 
 /// The messages that a relay holds back.
@@ -68,10 +74,40 @@ pub(crate) enum Aim {
         landmark: Landmark,
         distance: usize,
     },
+    /// The first message that has one of these fingerprints.
+    Fingerprints(BTreeSet<u16>),
 }
 
 impl Aim {
     pub(crate) const NOTHING: Self = Self::Numbers(BTreeSet::new());
+
+    /// Aims at the message of `successor` that corresponds to message `number` of `run`, which goes on as `whole` does.
+    ///
+    /// It counts from the end, because a successor may skip the items that are done.
+    pub(crate) fn counterpart(
+        run: &[Marks],
+        number: usize,
+        whole: &[Marks],
+        successor: &[Marks],
+    ) -> Option<Self> {
+        let count = |marks: &[Marks], mark| {
+            marks
+                .iter()
+                .filter(|marks| marks.both().any(|own| own == mark))
+                .count()
+        };
+        let mark = run
+            .get(number - 1)?
+            .both()
+            .find(|mark| count(successor, *mark) > 0)?;
+
+        let later = count(whole, mark).saturating_sub(count(&run[..number], mark));
+        let occurrence = count(successor, mark).saturating_sub(later).max(1);
+        Some(Self::After {
+            landmark: Landmark { mark, occurrence },
+            distance: 0,
+        })
+    }
 
     /// Whether to hold this message. Call it for each message in order.
     pub(super) fn hits(&mut self, number: usize, marks: Marks) -> bool {
@@ -82,6 +118,9 @@ impl Aim {
             if landmark.occurrence == 0 {
                 *self = Self::Numbers([number + *distance].into());
             }
+        }
+        if matches!(self, Self::Fingerprints(wanted) if wanted.contains(&marks.fingerprint())) {
+            *self = Self::Numbers([number].into());
         }
         matches!(self, Self::Numbers(numbers) if numbers.contains(&number))
     }
@@ -130,11 +169,13 @@ impl Landmarks {
             .collect()
     }
 
-    /// A short hash by which another drill can find the same message. It is too short to reveal a password.
     pub(crate) fn fingerprint(&self, number: usize) -> Option<u16> {
-        let landmark = (*self.0.get(number.checked_sub(1)?)?)?;
-        let [low, high, ..] = hash(landmark.occurrence, &landmark.mark.to_le_bytes()).to_le_bytes();
-        Some(u16::from_le_bytes([low, high]))
+        Some((*self.0.get(number.checked_sub(1)?)?)?.fingerprint())
+    }
+
+    /// The confirmed mark of a message.
+    pub(crate) fn mark(&self, number: usize) -> Option<u64> {
+        Some((*self.0.get(number.checked_sub(1)?)?)?.mark)
     }
 
     /// The message with this fingerprint that is nearest to `number`.
@@ -185,6 +226,25 @@ mod tests {
         }
         assert_eq!(held(&landmarks, 3, "one|two|three"), Some("three"));
         assert_eq!(held(&landmarks, 8, "one|two"), None);
+    }
+
+    #[test]
+    fn a_successor_is_held_at_the_item_at_which_the_first_copy_stalled() {
+        let whole = marks("lock|get 1|pay 1|get 2|pay 2|get 3|pay 3");
+        let held = |successor: &'static str| {
+            let mut aim = Aim::counterpart(&whole, 5, &whole, &marks(successor))?;
+            let index = (1..)
+                .zip(marks(successor))
+                .position(|(number, marks)| aim.hits(number, marks))?;
+            successor.split('|').nth(index)
+        };
+
+        assert_eq!(held("lock|get 1|get 2|pay 2|get 3|pay 3"), Some("pay 2"));
+        assert_eq!(
+            held("lock|get 1|pay 1|get 2|pay 2|get 3|pay 3"),
+            Some("pay 2")
+        );
+        assert_eq!(held("lock"), None);
     }
 
     #[test]

@@ -4,12 +4,15 @@
 
 mod address;
 mod forward;
+mod kubeconfig;
 mod landmark;
 mod route;
 pub(crate) mod sockets;
 mod traffic;
+mod words;
 
 pub(crate) use forward::{HeldMessage, Relay};
-pub(crate) use landmark::{Aim, Landmarks};
+pub(crate) use landmark::{Aim, Landmarks, Marks};
 pub use route::{Route, RouteError};
-pub(crate) use traffic::{Message, Traffic, Volume};
+pub(crate) use traffic::{Message, Sent, Traffic};
+pub(crate) use words::Vocabulary;

@@ -7,15 +7,28 @@ use std::{
 
 use fencedlock_store::worker_command::WorkerCommand;
 
-use super::address::{Address, AddressError, Server};
+use super::{
+    address::{Address, AddressError, Server, parse_server, replace_server},
+    kubeconfig::{self, KubeconfigProblem},
+};
 
 /// A variable that holds an address, and the servers behind it.
 #[derive(Clone, Debug)]
 pub struct Route {
     variable: String,
-    /// The variables of the host and of the port, if the address is spread over two.
-    pair: Option<(String, String)>,
+    form: Form,
     servers: Vec<ResolvedServer>,
+}
+
+/// How the variable names its servers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Form {
+    Address,
+    /// The variables of the host and of the port.
+    Pair(String, String),
+    /// In any grammar, because the user has named the server.
+    Text(Server),
+    Kubeconfig,
 }
 
 /// A server's name is resolved once, so that the relay connects to the addresses that the user has confirmed.
@@ -42,15 +55,25 @@ pub(crate) enum RouteProblem {
     NotSet,
     #[error("the relay needs both a host and a port: set {host} and {port}")]
     IncompletePair { host: String, port: String },
-    #[error("the address cannot be rewritten, because {0}")]
+    #[error(
+        "the address cannot be rewritten, because {0}. In any kind of connection string, --via NAME=HOST:PORT replaces that host and port"
+    )]
     Address(#[from] AddressError),
+    #[error("write NAME=HOST:PORT, such as DATABASE=localhost:1433")]
+    NotAServer,
+    #[error(transparent)]
+    Kubeconfig(#[from] KubeconfigProblem),
     #[error("its host cannot be resolved: {0}")]
     Unresolved(io::Error),
 }
 
 impl Route {
-    /// Reads a variable of this process, and resolves its hosts.
-    pub fn from_variable(variable: &str) -> Result<Self, RouteError> {
+    /// Reads a variable of this process, and resolves its hosts. `argument` is `NAME` or `NAME=HOST:PORT`.
+    pub fn from_argument(argument: &str) -> Result<Self, RouteError> {
+        let (variable, server) = argument
+            .split_once('=')
+            .map_or((argument, None), |(name, server)| (name, Some(server)));
+
         let is_name = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
         if variable.is_empty() || !variable.chars().all(is_name) {
             return Err(RouteError {
@@ -60,24 +83,31 @@ impl Route {
             });
         }
 
-        Self::read(variable).map_err(|problem| RouteError {
+        Self::read(variable, server).map_err(|problem| RouteError {
             variable: variable.to_owned(),
             problem,
         })
     }
 
-    fn read(variable: &str) -> Result<Self, RouteProblem> {
+    fn read(variable: &str, server: Option<&str>) -> Result<Self, RouteProblem> {
         let value = env::var(variable).map_err(|_| RouteProblem::NotSet)?;
 
-        let pair = host_and_port_variables(variable, &value);
-        let servers = match &pair {
-            Some((host, port)) => vec![server_in_pair(host, port)?],
-            None => Address::parse(&value)?.servers,
+        let (form, servers) = if variable == kubeconfig::VARIABLE {
+            (Form::Kubeconfig, kubeconfig::servers()?)
+        } else if let Some(server) = server {
+            let server = parse_server(server, None).map_err(|_| RouteProblem::NotAServer)?;
+            replace_server(&value, &server, server.port)?;
+            (Form::Text(server.clone()), vec![server])
+        } else if let Some((host, port)) = host_and_port_variables(variable, &value) {
+            let server = server_in_pair(&host, &port)?;
+            (Form::Pair(host, port), vec![server])
+        } else {
+            (Form::Address, Address::parse(&value)?.servers)
         };
 
         Ok(Self {
             variable: variable.to_owned(),
-            pair,
+            form,
             servers: servers.into_iter().map(resolve).collect::<Result<_, _>>()?,
         })
     }
@@ -87,9 +117,44 @@ impl Route {
         &self.variable
     }
 
-    /// Whether two routes name the same variable, or the host and the port of one address.
+    /// The variable's value, which may contain a password.
+    pub(crate) fn value(&self) -> String {
+        env::var(&self.variable).unwrap_or_default()
+    }
+
+    /// Whether the value is a URL with one of these schemes, which may also name a driver.
+    pub(crate) fn has_scheme(&self, schemes: &[&str]) -> bool {
+        let value = self.value();
+        value
+            .split_once("://")
+            .is_some_and(|(scheme, _)| scheme.split([':', '+']).any(|part| schemes.contains(&part)))
+    }
+
+    /// Whether the value does not say what kind of store it leads to.
+    pub(crate) fn is_bare_address(&self) -> bool {
+        !self.is_kubeconfig() && !self.value().contains("://")
+    }
+
+    pub(crate) fn is_kubeconfig(&self) -> bool {
+        self.form == Form::Kubeconfig
+    }
+
+    /// The first server, as `host:port`.
+    pub(crate) fn first_server(&self) -> String {
+        self.servers
+            .first()
+            .map_or_default(|server| server.name.to_string())
+    }
+
+    /// Whether two routes replace the same address.
     pub fn sets_the_variables_of(&self, other: &Self) -> bool {
-        self.variable == other.variable || self.pair.is_some() && self.pair == other.pair
+        match (&self.form, &other.form) {
+            (Form::Pair(..), _) => self.form == other.form,
+            (Form::Text(own), Form::Text(others)) => {
+                self.variable == other.variable && own == others
+            }
+            _ => self.variable == other.variable,
+        }
     }
 
     /// The servers that are not on this machine's loopback interface, as `host:port`.
@@ -103,7 +168,11 @@ impl Route {
 
     /// The first host that the worker knows by another name than the relay.
     pub(crate) fn renamed_host(&self) -> Option<&str> {
-        let mut names = self.servers.iter().map(|server| &server.name);
+        let mut names = self
+            .servers
+            .iter()
+            .map(|server| &server.name)
+            .filter(|_| !self.is_kubeconfig());
         let renamed = names.find(|name| name.host != name.relay_host())?;
         Some(&renamed.host)
     }
@@ -119,26 +188,30 @@ impl Route {
         command: &mut WorkerCommand,
         ports: &[u16],
     ) -> Result<(), RouteProblem> {
-        if let Some((host_variable, port_variable)) = &self.pair {
-            for (server, port) in self.servers.iter().zip(ports) {
-                command.set(host_variable, server.name.relay_host());
-                command.set(port_variable, port.to_string());
-            }
-            return Ok(());
-        }
-
-        // A Lease's grant may have added a claim or a login to the address.
-        let granted = command
+        // A Lease's grant may have added a claim or a login to the address, and another route may have replaced a server.
+        let changed = command
             .variables
             .iter()
             .rfind(|(name, _)| *name == *self.variable);
-        let value = match granted {
-            Some((_, value)) => value.to_string_lossy().into_owned(),
-            None => env::var(&self.variable).unwrap_or_default(),
-        };
+        let value = changed.map_or_else(
+            || self.value(),
+            |(_, value)| value.to_string_lossy().into_owned(),
+        );
+        let port = ports.first().copied().unwrap_or_default();
 
-        let address = Address::parse(&value)?;
-        command.set(&self.variable, address.through(ports));
+        match &self.form {
+            Form::Address => command.set(&self.variable, Address::parse(&value)?.through(ports)),
+            Form::Text(server) => {
+                command.set(&self.variable, replace_server(&value, server, port)?);
+            }
+            Form::Kubeconfig => kubeconfig::redirect(command, ports)?,
+            Form::Pair(host_variable, port_variable) => {
+                for server in &self.servers {
+                    command.set(host_variable, server.name.relay_host());
+                }
+                command.set(port_variable, port.to_string());
+            }
+        }
         Ok(())
     }
 }
@@ -187,7 +260,7 @@ mod tests {
         ] {
             let route = Route {
                 variable: "URL".into(),
-                pair: None,
+                form: Form::Address,
                 servers: vec![resolve(Server::new(host, Some(1)).unwrap()).unwrap()],
             };
             assert_eq!(

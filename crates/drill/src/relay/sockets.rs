@@ -5,13 +5,55 @@ use std::{
     fs,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
+    sync::mpsc::{self, RecvTimeoutError},
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
 };
 
-/// The remote addresses of the TCP connections that a process group has open.
-pub(crate) fn peers_of_group(group: i32) -> Vec<SocketAddr> {
-    let inodes: BTreeSet<String> = entries(Path::new("/proc"))
-        .filter(|process| group_of(process) == Some(group))
-        .flat_map(|process| entries(&process.join("fd")))
+use crate::descendants::Family;
+
+/// After each look, the watch pauses for this many times as long, so that it leaves the CPU to the worker.
+const PAUSE_FACTOR: u32 = 7;
+const MIN_PAUSE: Duration = Duration::from_millis(2);
+
+/// Collects the addresses that a copy connects to. A very short connection can escape it.
+///
+/// It has a thread of its own, because the relay must not wait for `/proc`.
+pub(crate) struct PeerWatch {
+    stop: mpsc::Sender<()>,
+    thread: JoinHandle<BTreeSet<SocketAddr>>,
+}
+
+impl PeerWatch {
+    pub(crate) fn start(family: Family) -> Self {
+        let (stop, stopped) = mpsc::channel();
+        let thread = thread::spawn(move || {
+            let mut peers = BTreeSet::new();
+            loop {
+                let began = Instant::now();
+                peers.extend(peers_of(&family.pids()));
+
+                let pause = MIN_PAUSE.max(began.elapsed() * PAUSE_FACTOR);
+                if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+                    return peers;
+                }
+            }
+        });
+
+        Self { stop, thread }
+    }
+
+    pub(crate) fn finish(self) -> BTreeSet<SocketAddr> {
+        drop(self.stop);
+        self.thread.join().unwrap_or_default()
+    }
+}
+
+/// The remote addresses of the TCP connections that some processes have open.
+pub(crate) fn peers_of(pids: &[i32]) -> Vec<SocketAddr> {
+    let inodes: BTreeSet<String> = pids
+        .iter()
+        .flat_map(|pid| entries(Path::new(&format!("/proc/{pid}/fd"))))
         .filter_map(|descriptor| socket_inode(&descriptor))
         .collect();
     if inodes.is_empty() {
@@ -23,7 +65,8 @@ pub(crate) fn peers_of_group(group: i32) -> Vec<SocketAddr> {
         .iter()
         .flatten()
         .flat_map(|table| table.lines().filter_map(parse_connection))
-        .filter(|(inode, _)| inodes.contains(*inode))
+        // A listening socket has no remote port.
+        .filter(|(inode, peer)| inodes.contains(*inode) && peer.port() != 0)
         .map(|(_, peer)| peer)
         .collect()
 }
@@ -38,13 +81,6 @@ pub(crate) fn is_same_server(one: SocketAddr, other: SocketAddr) -> bool {
 fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten();
     entries.flatten().map(|entry| entry.path())
-}
-
-fn group_of(process: &Path) -> Option<i32> {
-    let stat = fs::read_to_string(process.join("stat")).ok()?;
-    // The program's name is followed by the state, the parent and the group.
-    let (_, fields) = stat.rsplit_once(") ")?;
-    fields.split(' ').nth(2)?.parse().ok()
 }
 
 fn socket_inode(descriptor: &Path) -> Option<String> {

@@ -5,13 +5,19 @@
 
 use std::time::{Duration, Instant};
 
-use super::landmark::Marks;
+use super::{
+    landmark::Marks,
+    words::{Vocabulary, looks_like_a_write},
+};
 
 /// Data that follows other data within this time, and without an answer in between, continues the same message.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// The number of bytes that are kept of each message.
 const PREVIEW_BYTES: usize = 240;
+
+/// How much of a connection's data is kept for the built-in forms of `--expire`.
+const KEPT_BYTES: usize = 4 << 20;
 
 /// The first bytes of a TLS handshake record.
 const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
@@ -25,7 +31,29 @@ pub(crate) struct Message {
     pub(crate) answered_at: Option<Instant>,
     /// Its first bytes, which may contain a password.
     pub(crate) preview: Vec<u8>,
-    pub(super) marks: Marks,
+    pub(crate) marks: Marks,
+    /// The number of the preceding message on its connection.
+    pub(crate) previous: Option<usize>,
+}
+
+impl Message {
+    pub(crate) fn looks_like_a_write(&self) -> bool {
+        looks_like_a_write(&self.preview)
+    }
+}
+
+/// The data that a worker has sent on one connection. It can contain passwords.
+#[derive(Clone, Default)]
+pub(crate) struct Sent(Vec<u8>);
+
+impl Sent {
+    pub(crate) fn contains(&self, bytes: &[u8]) -> bool {
+        memchr::memmem::find(&self.0, bytes).is_some()
+    }
+
+    pub(crate) fn contains_ignoring_case(&self, lower_case: &str) -> bool {
+        memchr::memmem::find(&self.0.to_ascii_lowercase(), lower_case.as_bytes()).is_some()
+    }
 }
 
 /// How much a copy has sent. Unlike the number of messages, this hardly depends on timing.
@@ -42,16 +70,13 @@ impl Volume {
     pub(crate) const fn reaches(self, other: Self) -> bool {
         self.requests >= other.requests || self.bytes >= other.bytes
     }
-
-    /// Whether two runs look like the same job. A copy that keeps asking for the lock can also send much.
-    pub(crate) const fn resembles(self, other: Self) -> bool {
-        self.reaches(other) && self.bytes.abs_diff(other.bytes) <= other.bytes / 10
-    }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 struct Connection {
     route: usize,
+    sent: Sent,
+    latest: Option<usize>,
     /// The indexes of its messages since the last answer.
     unanswered: Vec<usize>,
     /// When its last data was passed on to the server.
@@ -59,11 +84,14 @@ struct Connection {
     is_closed: bool,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Traffic {
     /// The messages of all connections, in order. Their numbers start at 1.
     pub(crate) messages: Vec<Message>,
     pub(crate) volume: Volume,
+    pub(crate) vocabulary: Vocabulary,
+    /// Whether [`Self::sent`] is needed.
+    pub(super) keeps_data: bool,
     /// How often a server has sent data after a request.
     pub(crate) responses: usize,
     /// A route whose server refused the relay, and the error.
@@ -90,6 +118,11 @@ impl Traffic {
     ) -> Option<usize> {
         let connection = &mut self.connections[connection];
         let is_recent = |at: Instant| now.saturating_duration_since(at) < PAUSE;
+        self.vocabulary.add(connection.route, data);
+        if self.keeps_data && connection.sent.0.len() < KEPT_BYTES {
+            connection.sent.0.extend(data);
+        }
+
         self.volume.bytes += data.len();
         if connection.unanswered.is_empty() {
             self.volume.requests += 1;
@@ -105,6 +138,7 @@ impl Traffic {
             answered_at: None,
             preview: preview.to_vec(),
             marks: Marks::of(connection.route, data.len(), preview),
+            previous: connection.latest.replace(self.messages.len() + 1),
         });
         Some(self.messages.len())
     }
@@ -133,6 +167,18 @@ impl Traffic {
         for index in self.connections[connection].unanswered.drain(..) {
             self.messages[index].answered_at = Some(now);
         }
+    }
+
+    /// The data of each connection.
+    pub(crate) fn sent(&self) -> Vec<Sent> {
+        self.connections
+            .iter()
+            .map(|connection| connection.sent.clone())
+            .collect()
+    }
+
+    pub(super) fn is_connection_closed(&self, connection: usize) -> bool {
+        self.connections[connection].is_closed
     }
 
     pub(crate) fn is_closed(&self) -> bool {
@@ -167,10 +213,6 @@ impl Traffic {
         let answered_at = message.and_then(|message| message.answered_at);
         let next = self.messages.get(number);
         answered_at.is_some_and(|at| next.is_none_or(|next| next.sent_at >= at))
-    }
-
-    pub(crate) fn marks(&self) -> Vec<Marks> {
-        self.messages.iter().map(|message| message.marks).collect()
     }
 
     pub(crate) fn uses(&self, route: usize) -> bool {

@@ -1,51 +1,73 @@
 //! Runs the worker without a takeover, to learn its messages and to rule out a drill that could not fail.
 
-use std::{
-    collections::BTreeSet,
-    net::SocketAddr,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 
 use super::{
-    copy::{End, Run, WorkerCopy},
+    copy::{End, Goal, Run},
+    pace::Pace,
+    pauses,
     plan::Plan,
-    stage::Stage,
+    stage::{Job, Stage},
 };
 use crate::{
-    data::Observation,
+    data::{DataTest, Observation},
     inconclusive::{Inconclusive, Reason},
-    relay::{Aim, Landmarks, Volume, sockets},
+    relay::{Aim, Landmarks, Marks, Message, Vocabulary, sockets},
 };
 
-/// The number of pauses between messages in which the data is watched.
-const WATCHED_PAUSES: usize = 32;
-
-/// How long a single delivered message may wait for its answer.
-const ANSWER_LIMIT: Duration = Duration::from_millis(500);
-
-/// How often the worker's connections are listed.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
-
 /// What one undisturbed run of the worker looks like.
-#[derive(Clone, Debug)]
 pub(super) struct Calibration {
-    pub(super) messages: usize,
+    pub(super) messages: Vec<Message>,
     pub(super) landmarks: Landmarks,
-    /// The index of each message's route.
-    pub(super) routes: Vec<usize>,
-    pub(super) volume: Volume,
+    /// The messages that were seen to change the data.
+    pub(super) writes: BTreeSet<usize>,
+    pub(super) vocabulary: Vocabulary,
+    /// The messages of further undisturbed runs.
+    pub(super) other_runs: Vec<Vec<Message>>,
+    /// The words that the second copy sends whenever it does its work.
+    pub(super) work_words: Vocabulary,
+    /// The words that it sends to find out that no work is left.
+    pub(super) idle_words: Vocabulary,
+    /// How long the slower of the two jobs takes.
     pub(super) duration: Duration,
-    /// Whether the data test gives different results before and after a run. A test of an invariant passes both times.
-    pub(super) shows_work: bool,
+    /// The data before the work.
+    pub(super) initial: Observation,
+    /// Whether each run from the same data leaves the same data.
+    pub(super) is_repeatable: bool,
+    /// The other servers that the worker connects to.
+    pub(super) peers: BTreeSet<SocketAddr>,
+    /// `None` unless the worker is a daemon.
+    pub(super) pace: Option<Pace>,
+}
+
+impl Calibration {
+    pub(super) fn is_idle(&self, message: &Message) -> bool {
+        self.pace.as_ref().is_some_and(|pace| pace.is_idle(message))
+    }
+}
+
+pub(super) fn marks(messages: &[Message]) -> Vec<Marks> {
+    messages.iter().map(|message| message.marks).collect()
 }
 
 /// An undisturbed run, and the data after it.
 struct Rehearsal {
     run: Run,
-    duration: Duration,
     data: Observation,
-    /// The addresses to which the worker had a connection.
-    peers: BTreeSet<SocketAddr>,
+    broken_invariant: Option<Observation>,
+}
+
+impl Rehearsal {
+    fn duration(&self) -> Duration {
+        self.run.ended_at - self.run.began_at
+    }
+
+    fn words_shared_with(&self, other: &Self) -> Vocabulary {
+        self.run
+            .traffic
+            .vocabulary
+            .shared_with(&other.run.traffic.vocabulary)
+    }
 }
 
 /// Runs the worker several times without a takeover. Fails if the trials could not detect a late write.
@@ -54,11 +76,11 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
 
     // The first run may create tables or fill caches, so it is not the one that is measured.
     stage.reset().await?;
-    let first = rehearse(stage).await?;
-    check_run(plan, &first)?;
+    let first = first_rehearsal(stage, Job::Worker).await?;
+    check_run(plan, Job::Worker, &first)?;
 
     stage.free_lock().await?;
-    let repeated = rehearse(stage).await?;
+    let repeated = rehearse(stage, Job::Worker, Goal::default()).await?;
     check_data(
         &repeated,
         "after a second run without --reset. A successor repeats the work, so make the worker skip what is done, \
@@ -67,101 +89,179 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
 
     stage.reset().await?;
     let initial = stage.observe().await?;
-    let measured = rehearse(stage).await?;
-    check_run(plan, &measured)?;
-
-    let shows_work = !initial.equals(&measured.data);
-    if let Observation::State(_) = initial {
-        let again = stage.observe().await?;
-        check_state(shows_work, again.equals(&measured.data))?;
-        check_repetition_is_visible(&first, &repeated, &measured)?;
-    } else if !shows_work && plan.work.is_some() {
-        return Err(Inconclusive::new(
-            Reason::NoTakeover,
-            "--check also passes before the worker has run, so with --work nothing shows whether the second copy takes \
-             over. Let the check fail until the work is done",
-        ));
-    } else if !shows_work {
-        check_work_was_reset(&first, &repeated, &measured)?;
+    let measured = rehearse(stage, Job::Worker, stage.until_done()).await?;
+    check_run(plan, Job::Worker, &measured)?;
+    check_data_test(stage, &initial, [&first, &repeated, &measured]).await?;
+    if let Some(pace) = stage.pace(Job::Worker) {
+        pace.measure(measured.run.messages());
     }
+    check_change(stage, &measured).await?;
 
-    let traffic = &measured.run.traffic;
-    if shows_work {
-        watch_pauses(stage, traffic.messages.len()).await?;
+    let (writes, watched) = match plan.data_test {
+        DataTest::Invariant(_) => Default::default(),
+        _ => pauses::find_writes(stage, measured.run.messages().len()).await?,
+    };
+    let runs = || {
+        [&first.run, &repeated.run, &measured.run]
+            .into_iter()
+            .chain(&watched)
+    };
+    let confirming: Vec<_> = [&first.run]
+        .into_iter()
+        .chain(&watched)
+        .flat_map(|run| marks(run.messages()))
+        .collect();
+
+    let work_words = measured.words_shared_with(&first);
+    let mut calibration = Calibration {
+        messages: measured.run.messages().to_vec(),
+        landmarks: Landmarks::new(&marks(measured.run.messages()), &confirming),
+        writes,
+        vocabulary: measured.run.traffic.vocabulary.clone(),
+        other_runs: watched.iter().map(|run| run.messages().to_vec()).collect(),
+        idle_words: work_words.shared_with(&repeated.run.traffic.vocabulary),
+        work_words,
+        duration: measured.duration(),
+        initial,
+        is_repeatable: measured.data.equals(&first.data),
+        peers: runs().flat_map(|run| run.peers.clone()).collect(),
+        pace: stage.pace(Job::Worker).clone(),
+    };
+
+    if plan.setup.successor.is_some() {
+        calibrate_successor(stage, &mut calibration).await?;
     }
+    check_peers(plan, &calibration.peers)?;
+    Ok(calibration)
+}
 
-    Ok(Calibration {
-        messages: traffic.messages.len(),
-        landmarks: Landmarks::new(&traffic.marks(), &first.run.traffic.marks()),
-        routes: traffic
-            .messages
-            .iter()
-            .map(|message| message.route)
-            .collect(),
-        volume: traffic.volume,
-        duration: measured.duration,
-        shows_work,
-    })
+/// Learns what `--successor` sends, both before and after the worker has run.
+async fn calibrate_successor(
+    stage: &mut Stage<'_>,
+    calibration: &mut Calibration,
+) -> Result<(), Inconclusive> {
+    stage.reset().await?;
+    let alone = first_rehearsal(stage, Job::Successor).await?;
+    check_run(stage.plan, Job::Successor, &alone)?;
+
+    stage.reset().await?;
+    rehearse(stage, Job::Worker, stage.until_done()).await?;
+    stage.free_lock().await?;
+    let afterwards = rehearse(stage, Job::Successor, Goal::default()).await?;
+    check_run(stage.plan, Job::Successor, &afterwards)?;
+
+    calibration.work_words = alone.words_shared_with(&afterwards);
+    calibration.idle_words = calibration.work_words.clone();
+    calibration.duration = calibration.duration.max(afterwards.duration());
+    calibration
+        .peers
+        .extend(alone.run.peers.into_iter().chain(afterwards.run.peers));
+    Ok(())
+}
+
+/// Runs a job for the first time. Only waiting shows whether it exits, so a daemon is watched once for all of its time.
+async fn first_rehearsal(stage: &mut Stage<'_>, job: Job) -> Result<Rehearsal, Inconclusive> {
+    let plan = stage.plan;
+    let mut copy = stage.start_copy(job, Aim::NOTHING, Goal::default()).await?;
+    copy.watch_peers();
+    copy.advance(plan.work.unwrap_or(plan.setup.timeout), |_| false)
+        .await?;
+
+    let run = stage.stop(copy).await?;
+    let mut rehearsal = look_at_data(stage, run).await?;
+
+    let run = &mut rehearsal.run;
+    let may_be_done = !run.messages().is_empty()
+        && rehearsal.data.failed_check().is_none()
+        && !matches!(plan.data_test, DataTest::Invariant(_));
+    if run.end == End::TimedOut && (plan.work.is_some() || may_be_done) {
+        run.end = End::Terminated;
+        *stage.pace(job) = Some(Pace::learn(run.messages(), run.began_at, run.ended_at));
+    }
+    Ok(rehearsal)
 }
 
 /// Runs one copy to its end, and then looks at the data.
-async fn rehearse(stage: &mut Stage<'_>) -> Result<Rehearsal, Inconclusive> {
-    let mut copy = stage.start_copy(Aim::NOTHING).await?;
-    let began = Instant::now();
-    let peers = watch_peers(&mut copy).await?;
-    let run = copy.finish().await?;
+async fn rehearse(stage: &mut Stage<'_>, job: Job, goal: Goal) -> Result<Rehearsal, Inconclusive> {
+    let mut copy = stage.start_copy(job, Aim::NOTHING, goal).await?;
+    copy.watch_peers();
 
+    let run = stage.finish(copy).await?;
+    look_at_data(stage, run).await
+}
+
+async fn look_at_data(stage: &mut Stage<'_>, run: Run) -> Result<Rehearsal, Inconclusive> {
     Ok(Rehearsal {
-        duration: run.ended_at - began,
         run,
         data: stage.observe().await?,
-        peers,
+        broken_invariant: stage.broken_invariant().await?,
     })
 }
 
-/// Collects the copy's connections until its run ends. A very short connection can escape this.
-async fn watch_peers(copy: &mut WorkerCopy) -> Result<BTreeSet<SocketAddr>, Inconclusive> {
-    let mut peers = BTreeSet::new();
-    loop {
-        peers.extend(
-            copy.process
-                .group()
-                .into_iter()
-                .flat_map(sockets::peers_of_group),
-        );
-        if copy.process.exit_within(POLL_INTERVAL).await?.is_some() || copy.time_left().is_zero() {
-            return Ok(peers);
+/// Fails unless an undisturbed run still does its work. A `--reset` that forgets something makes later runs look damaged.
+pub(super) async fn check_for_drift(stage: &mut Stage<'_>) -> Result<(), Inconclusive> {
+    stage.reset().await?;
+    let initial = stage.observe().await?;
+    let rehearsal = rehearse(stage, Job::Worker, stage.until_done()).await?;
+
+    let is_unchanged = matches!(initial, Observation::State(_)) && initial.equals(&rehearsal.data);
+    match check_data(&rehearsal, "") {
+        Ok(()) if !is_unchanged => Ok(()),
+        result => {
+            let message = "an undisturbed run no longer leaves the right data, although the first ones did. Make --reset \
+                           restore all that the worker changes, such as counters and rate limits";
+            Err(Inconclusive::new(Reason::WorkNotReset, message)
+                .with_output(result.err().map_or_default(|failure| failure.output)))
         }
     }
 }
 
-/// Checks that an undisturbed run succeeded, used only the relays, and left data that passes `--check`.
-fn check_run(plan: &Plan, rehearsal: &Rehearsal) -> Result<(), Inconclusive> {
+/// Checks that an undisturbed run succeeded, used the relays, and left data that passes.
+fn check_run(plan: &Plan, job: Job, rehearsal: &Rehearsal) -> Result<(), Inconclusive> {
     let run = &rehearsal.run;
+    let (who, when) = match job {
+        Job::Worker => (
+            "the worker",
+            "after one run of the worker. Correct the check, or make --reset restore the data and free the lock",
+        ),
+        Job::Successor => (
+            "--successor",
+            "after a run of --successor. It has to pass after either job: for a condition that always holds, use --invariant alone",
+        ),
+    };
     if !run.end.is_success() {
-        let message = explain_failure(plan, run);
         return Err(
-            Inconclusive::new(Reason::WorkerFailed, message).with_output(run.output.clone())
+            Inconclusive::new(Reason::WorkerFailed, explain_failure(plan, who, run))
+                .with_output(run.output.clone()),
         );
     }
 
-    let result = check_routes(plan, rehearsal).and_then(|()| {
-        check_data(
-            rehearsal,
-            "after one run of the worker. Correct the check, or make --reset restore the data and free the lock",
-        )
-    });
-    result.map_err(|mut inconclusive| {
-        if run.end == End::Terminated {
-            inconclusive.message += ". The drill terminated the worker after --work, which includes its start-up: try a longer one";
+    let is_unused = |(index, _): &(usize, _)| {
+        !run.traffic.uses(*index) && (job == Job::Worker || run.messages().is_empty())
+    };
+    if let Some((_, route)) = plan.routes.iter().enumerate().find(is_unused) {
+        let message = format!(
+            "{who} sent nothing through {}. It has to read that variable itself, and not get the address from an argument or a file. \
+             It also needs work to do and a free lock after --reset",
+            route.variable()
+        );
+        return Err(
+            Inconclusive::new(Reason::RelayBypassed, message).with_output(run.output.clone())
+        );
+    }
+
+    check_direct_connections(plan, &run.peers)?;
+    check_data(rehearsal, when).map_err(|mut inconclusive| {
+        if run.end == End::Terminated && plan.work.is_some() {
+            inconclusive.message += ". The drill terminated the worker after --work, which includes its start-up: omit that option";
         }
-        inconclusive
+        inconclusive.with_further_output(&run.output)
     })
 }
 
 /// Says that the worker failed without a stall, and names the likely cause.
-fn explain_failure(plan: &Plan, run: &Run) -> String {
-    let failure = format!("the worker {} without a stall", run.end.describe());
+fn explain_failure(plan: &Plan, who: &str, run: &Run) -> String {
+    let failure = format!("{who} {} without a stall", run.end.describe());
     if let Some((route, error)) = &run.traffic.unreachable {
         let variable = plan.routes[*route].variable();
         return format!("{failure}. The relay cannot connect to the server in {variable}: {error}");
@@ -184,51 +284,118 @@ fn explain_failure(plan: &Plan, run: &Run) -> String {
 
     if run.end == End::TimedOut {
         return format!(
-            "{failure}. Raise --timeout, or pass --work DURATION for a worker that does not exit by itself"
+            "{failure}. Raise --timeout. If it never exits, make --check pass once it has done its work, or pass --work"
         );
     }
 
     format!("{failure}. Run it alone after --reset, and make it exit with 0")
 }
 
-/// Checks that the worker used every relay, and no server behind one directly.
-fn check_routes(plan: &Plan, rehearsal: &Rehearsal) -> Result<(), Inconclusive> {
-    for (index, route) in plan.routes.iter().enumerate() {
-        let variable = route.variable();
-        let mut servers = route.destinations().flatten();
-        let is_peer = |server: &SocketAddr| {
-            let mut peers = rehearsal.peers.iter();
-            peers.any(|peer| sockets::is_same_server(*peer, *server))
-        };
+fn check_direct_connections(plan: &Plan, peers: &BTreeSet<SocketAddr>) -> Result<(), Inconclusive> {
+    let is_peer = |server: &SocketAddr| {
+        peers
+            .iter()
+            .any(|peer| sockets::is_same_server(*peer, *server))
+    };
+    let Some(route) = plan
+        .routes
+        .iter()
+        .find(|route| route.destinations().flatten().any(is_peer))
+    else {
+        return Ok(());
+    };
 
-        let message = if !rehearsal.run.traffic.uses(index) {
-            format!(
-                "the worker sent nothing through {variable}. It has to read that variable itself, and not get the \
-                 address from an argument or a file. It also needs work to do and a free lock after --reset"
-            )
-        } else if servers.any(is_peer) {
-            format!(
-                "the worker also connects directly to the server in {variable}. Add --via for its other variable, \
-                 or stop its driver from discovering servers, such as with MongoDB's directConnection=true"
-            )
-        } else {
-            continue;
-        };
-        let output = rehearsal.run.output.clone();
-        return Err(Inconclusive::new(Reason::RelayBypassed, message).with_output(output));
+    let message = format!(
+        "the worker also connects directly to the server in {}. Add --via for its other variable, or stop its driver from \
+         discovering servers, such as with MongoDB's directConnection=true",
+        route.variable()
+    );
+    Err(Inconclusive::new(Reason::RelayBypassed, message))
+}
+
+/// An invariant does not show where the data is written, so every connection must pass the relay.
+fn check_peers(plan: &Plan, peers: &BTreeSet<SocketAddr>) -> Result<(), Inconclusive> {
+    check_direct_connections(plan, peers)?;
+    if peers.is_empty() || !matches!(plan.data_test, DataTest::Invariant(_)) {
+        return Ok(());
     }
-    Ok(())
+
+    let message = format!(
+        "the worker also connects to {} without the relay, and --invariant alone does not show whether it writes there. Add --via with \
+         the address that it uses, or add a --check that fails until the work is done",
+        Vec::from_iter(peers.iter().map(SocketAddr::to_string)).join(" and ")
+    );
+    Err(Inconclusive::new(Reason::RelayBypassed, message))
 }
 
 fn check_data(rehearsal: &Rehearsal, when: &str) -> Result<(), Inconclusive> {
-    match rehearsal.data.failed_check() {
-        Some(output) => {
-            let message = format!("--check fails without a stall, {when}");
+    let mut tests = [&rehearsal.data]
+        .into_iter()
+        .chain(&rehearsal.broken_invariant);
+    match tests.find(|test| test.failed_check().is_some()) {
+        Some(Observation::Check { flag, output, .. }) => {
+            let message = format!("{flag} fails without a stall, {when}");
             Err(Inconclusive::new(Reason::CheckFailsWithoutStall, message)
-                .with_output(output.to_owned()))
+                .with_output(output.clone()))
         }
-        None => Ok(()),
+        _ => Ok(()),
     }
+}
+
+/// Checks that the data test shows the work, unless it is declared as an invariant.
+async fn check_data_test(
+    stage: &mut Stage<'_>,
+    initial: &Observation,
+    [first, repeated, measured]: [&Rehearsal; 3],
+) -> Result<(), Inconclusive> {
+    let shows_work = !initial.equals(&measured.data);
+
+    match stage.plan.data_test {
+        DataTest::Check(_) if shows_work => Ok(()),
+        DataTest::Check(_) => Err(Inconclusive::new(
+            Reason::CheckCannotFail,
+            "--check passes before the worker has run, so nothing shows that it can fail. Let it exit with an error until the \
+             work is done, and let --reset restore the work. A condition that always holds belongs in --invariant",
+        )),
+        DataTest::Invariant(_) => check_work_was_reset(first, repeated, measured),
+        DataTest::State(_) => {
+            check_state(shows_work, stage.observe().await?.equals(&measured.data))?;
+            if stage.plan.setup.change_command().is_some() {
+                return Ok(());
+            }
+            check_repetition_is_visible(first, repeated, measured)
+        }
+    }
+}
+
+/// Checks that `--change` gives the worker new work after the run `before`, and that the worker does it.
+async fn check_change(stage: &mut Stage<'_>, before: &Rehearsal) -> Result<(), Inconclusive> {
+    let Some(text) = stage.plan.setup.change_command() else {
+        return Ok(());
+    };
+
+    stage.free_lock().await?;
+    stage.run_command("--change", text).await?;
+    let changed = stage.observe().await?;
+    let after = rehearse(stage, Job::Worker, stage.until_done()).await?;
+    check_data(
+        &after,
+        "after --change and another run of the worker. Let the check compare the data with the current input",
+    )?;
+
+    let is_invariant = matches!(stage.plan.data_test, DataTest::Invariant(_));
+    if !is_invariant
+        && (changed.equals(&after.data)
+            || matches!(changed, Observation::State(_)) && before.data.equals(&after.data))
+    {
+        let message = format!(
+            "{} does not show that --change gives the worker new work, so a stale overwrite would not show either. Change what the worker reads, \
+             and test what it derives from that",
+            stage.plan.data_test.flag()
+        );
+        return Err(Inconclusive::new(Reason::InputUnchanged, message));
+    }
+    Ok(())
 }
 
 fn check_state(shows_work: bool, is_stable: bool) -> Result<(), Inconclusive> {
@@ -262,8 +429,8 @@ fn check_repetition_is_visible(
         return Err(Inconclusive::new(
             Reason::StateNotUsable,
             "every run leaves the same output of --state, so a late write would not show. Print something that \
-             differs between runs, such as a version or the time of the write, or let --expire also change the \
-             worker's input",
+             differs between runs, such as a version or the time of the write, or change the worker's \
+             input with --change",
         ));
     }
     Ok(())
@@ -280,89 +447,9 @@ fn check_work_was_reset(
     if measured <= repeated && measured * 10 < first * 9 {
         let message = format!(
             "the worker sent {first} requests in its first run, but only {measured} in later ones. Make --reset \
-             restore its work and free the lock, and let --check fail until the work is done"
+             restore its work and free the lock, and add a --check that fails until the work is done"
         );
         return Err(Inconclusive::new(Reason::WorkNotReset, message));
     }
     Ok(())
-}
-
-/// The data in the pause after a message, before the worker has gone on.
-struct Pause {
-    after_message: usize,
-    responses: usize,
-    data: Observation,
-}
-
-impl Pause {
-    /// Fails if the data changed in this pause, which ended when the worker had sent `messages`.
-    fn check(
-        &self,
-        messages: usize,
-        responses: usize,
-        data: &Observation,
-    ) -> Result<(), Inconclusive> {
-        let was_quiet = self.after_message == messages && self.responses == responses;
-        if was_quiet && !self.data.equals(data) {
-            return Err(Inconclusive::new(
-                Reason::RelayBypassed,
-                "the data changed while the relay delivered nothing. Add --via for each store that the worker writes \
-                 to, and stop other writers. If the store shows a write only later, wait for that in --check or --state",
-            ));
-        }
-        Ok(())
-    }
-}
-
-/// Delivers messages one at a time to a suspended worker. The data must not change between them.
-async fn watch_pauses(stage: &mut Stage<'_>, messages: usize) -> Result<(), Inconclusive> {
-    stage.reset().await?;
-    let mut pause = Some(Pause {
-        after_message: 0,
-        responses: 0,
-        data: stage.observe().await?,
-    });
-    let mut copy = stage
-        .start_copy(Aim::Numbers(messages_around_watched_pauses(messages)))
-        .await?;
-
-    while let Some(message) = copy.suspend_at_next_message().await? {
-        let number = message.number;
-        if let (Some(pause), Some(data)) = (pause.take(), stage.try_observe().await?) {
-            pause.check(number - 1, copy.relay.traffic().responses, &data)?;
-        }
-
-        message.deliver();
-        if copy
-            .relay
-            .until(ANSWER_LIMIT, |traffic| traffic.is_answered(number))
-            .await
-        {
-            let responses = copy.relay.traffic().responses;
-            pause = stage.try_observe().await?.map(|data| Pause {
-                after_message: number,
-                responses,
-                data,
-            });
-        }
-
-        copy.resume();
-    }
-
-    // The worker may fail here, because its lock can expire during the pauses.
-    let traffic = copy.finish().await?.traffic;
-    let data = stage.observe().await?;
-    pause.map_or(Ok(()), |pause| {
-        pause.check(traffic.messages.len(), traffic.responses, &data)
-    })
-}
-
-/// The messages before and after evenly spread pauses, including the first and the last.
-fn messages_around_watched_pauses(messages: usize) -> BTreeSet<usize> {
-    let step = messages.div_ceil(WATCHED_PAUSES).max(1);
-    (0..messages)
-        .step_by(step)
-        .chain([messages.saturating_sub(1), messages])
-        .flat_map(|pause| [pause, pause + 1])
-        .collect()
 }

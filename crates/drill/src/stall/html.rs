@@ -39,7 +39,7 @@ pub(crate) fn details(report: &StallReport) -> Markup {
         section {
             h2 { "Stalls" }
             @for sentence in summary::conclusion(report) { p { (sentence) } }
-            @if let Some(inconclusive) = &report.inconclusive {
+            @for inconclusive in report.causes() {
                 article {
                     h3 { "No result" }
                     p dir="auto" { (printable(&inconclusive.message)) "." }
@@ -71,7 +71,7 @@ fn failure_details(failure: &Failure) -> Markup {
             (output("The data", &failure.data.output))
             (output("The first copy's last output", &failure.first_output))
             (output("The second copy's last output", &failure.second_output))
-            (output("Repeat this point", &failure.repeat))
+            (output("To repeat only this point, add", &failure.repeat))
         }
         section {
             h2 { "Remedies, the simplest first" }
@@ -81,7 +81,7 @@ fn failure_details(failure: &Failure) -> Markup {
 }
 
 /// A command's output below a title, or nothing if it is empty.
-pub(crate) fn output(title: &str, text: &str) -> Markup {
+fn output(title: &str, text: &str) -> Markup {
     let lines: Vec<_> = text
         .lines()
         .map(|line| printable(&line.replace('\t', "  ")))

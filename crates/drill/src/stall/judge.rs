@@ -2,50 +2,210 @@
 //!
 //! Intact data is not enough for a pass: it is also intact if the second copy found the lock held and did nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use super::{
-    calibration::Calibration,
-    copy::End,
+    calibration::{Calibration, marks},
+    copy::{End, Run},
+    plan::Plan,
     report::{Data, PointReport, Takeover},
     trial::{Second, Trial},
 };
-use crate::data::{DataResult, Observation};
+use crate::{
+    data::{DataResult, DataTest, Observation},
+    relay::{Aim, Message},
+};
+
+/// The most messages of `--successor` at which it is held, for one point.
+const MAX_OVERLAPS: usize = 8;
 
 /// The tried points, by number.
 pub(super) type Points = BTreeMap<usize, PointReport>;
 
+/// What the data shows at the end of a trial.
+#[derive(Debug)]
+pub(super) enum Judgement {
+    Intact,
+    Damaged(DataResult),
+    /// The check fails, but nobody was seen to do the work, which may only be pending.
+    Undone,
+    /// The first copy was entitled to change the state.
+    Entitled,
+    /// Both copies changed the state in an overlap, and nothing says what it should be.
+    Unknown,
+}
+
+/// Whether a copy has sent all that its job sends when it does the work, and has succeeded.
+fn has_worked(run: &Run, calibration: &Calibration) -> bool {
+    run.end.is_success() && run.traffic.vocabulary.covers(&calibration.work_words)
+}
+
 /// Decides what the second copy achieved. `is_granted` is true if the drill itself gave it the lock.
-pub(super) fn takeover(trial: &Trial, calibration: &Calibration, is_granted: bool) -> Takeover {
+pub(super) fn takeover(
+    trial: &Trial,
+    calibration: &Calibration,
+    plan: &Plan,
+    is_granted: bool,
+) -> Takeover {
+    let second = &trial.second;
     match trial.second_at_resumption {
         Second::Ended => {}
-        Second::Blocked(number) if trial.second.traffic.waited_for(number) => {
-            return Takeover::Waited;
-        }
-        Second::Blocked(_) | Second::Running | Second::NotStarted => return Takeover::Missing,
+        Second::Held(_) => return Takeover::Complete,
+        Second::Blocked(number) if second.traffic.waited_for(number) => return Takeover::Waited,
+        Second::NotStarted => return Takeover::Waited,
+        Second::Blocked(_) | Second::Running => return Takeover::Missing,
     }
 
-    let succeeded = trial.second.end.is_success();
-    if is_granted && succeeded && trial.second.end != End::Terminated {
-        return Takeover::Complete;
-    }
+    let has_worked = has_worked(second, calibration);
+    let has_looked = second.traffic.vocabulary.covers(&calibration.idle_words);
+    let complete_or = |other| {
+        if has_worked {
+            Takeover::Complete
+        } else {
+            other
+        }
+    };
 
     match (&trial.data_at_stall, &trial.data_at_resumption) {
-        (Some(before), Some(after)) if !before.equals(after) => Takeover::Complete,
-        (Some(_), Some(after)) if after.equals(&trial.data) => Takeover::NothingLeft,
-        (Some(_), Some(_)) => Takeover::Missing,
-        _ if succeeded && trial.second.traffic.volume.resembles(calibration.volume) => {
+        // The data test may say nothing about another job's work.
+        _ if plan.setup.successor.is_some() => complete_or(Takeover::Missing),
+
+        (Some(before), Some(after)) if after.is_passed_check() && !before.is_passed_check() => {
             Takeover::Complete
         }
+        (_, Some(after)) if after.is_passed_check() => complete_or(Takeover::NothingLeft),
+        // The resumed copy did the work.
+        (_, Some(Observation::Check { .. })) if trial.data.is_passed_check() => Takeover::Missing,
+        (_, Some(Observation::Check { .. })) => complete_or(Takeover::Missing),
+
+        (Some(before), Some(after)) if !before.equals(after) => Takeover::Complete,
+        _ if is_granted && matches!(second.end, End::Exited(status) if status.success()) => {
+            complete_or(Takeover::NothingLeft)
+        }
+        (Some(_), Some(after))
+            if has_looked && after.equals(&trial.data) && !after.equals(&calibration.initial) =>
+        {
+            Takeover::NothingLeft
+        }
+        (Some(_), Some(_)) => Takeover::Missing,
+
+        _ if has_looked && second.end.is_success() => complete_or(Takeover::NothingLeft),
         _ => Takeover::Missing,
     }
 }
 
-/// Judges the data at the end of a trial. Returns `None` if the first copy was entitled to change the state.
-pub(super) fn data(trial: &Trial, takeover: Takeover) -> Option<DataResult> {
-    let was_taken_over = matches!(takeover, Takeover::Complete | Takeover::NothingLeft);
-    let before: Option<&Observation> = trial.data_at_resumption.as_ref().filter(|_| was_taken_over);
-    trial.data.judge(before)
+/// Judges the data at the end of a trial. `without_overlap` is the data after the same point's plain trial.
+pub(super) fn data(
+    trial: &Trial,
+    takeover: Takeover,
+    calibration: &Calibration,
+    plan: &Plan,
+    without_overlap: Option<&Observation>,
+) -> Judgement {
+    let judged = |result: Option<DataResult>| match result {
+        Some(result) if result.held => Judgement::Intact,
+        Some(result) => Judgement::Damaged(result),
+        None => Judgement::Entitled,
+    };
+    if let Some(invariant) = &trial.broken_invariant {
+        return judged(invariant.judge(None));
+    }
+
+    match plan.data_test {
+        DataTest::Check(_) if !trial.data.is_passed_check() => {
+            let mut earlier = [
+                &trial.data_at_stall,
+                &trial.data_at_resumption,
+                &trial.data_in_overlap,
+            ]
+            .into_iter()
+            .flatten();
+            let was_done =
+                earlier.any(Observation::is_passed_check) || has_worked(&trial.second, calibration);
+            if was_done {
+                judged(trial.data.judge(None))
+            } else {
+                Judgement::Undone
+            }
+        }
+        DataTest::Check(_) | DataTest::Invariant(_) => judged(trial.data.judge(None)),
+
+        DataTest::State(_) if trial.has_overlapped() => {
+            let differ = |one: Option<&Observation>, other: Option<&Observation>| {
+                one.zip(other).is_none_or(|(one, other)| !one.equals(other))
+            };
+            let between = trial.data_in_overlap.as_ref();
+            let have_both_written = differ(trial.data_at_resumption.as_ref(), between)
+                && differ(between, Some(&trial.data));
+
+            match without_overlap {
+                _ if !have_both_written => Judgement::Intact,
+                Some(expected) if calibration.is_repeatable && plan.setup.successor.is_none() => {
+                    judged(trial.data.compare_with_plain_run(expected))
+                }
+                _ if plan.invariant.is_some() => Judgement::Intact,
+                _ => Judgement::Unknown,
+            }
+        }
+        DataTest::State(_) => {
+            let was_taken_over = matches!(takeover, Takeover::Complete | Takeover::NothingLeft);
+            judged(
+                trial
+                    .data
+                    .judge(trial.data_at_resumption.as_ref().filter(|_| was_taken_over)),
+            )
+        }
+    }
+}
+
+/// Where to hold the second copy, so that the first resumes between its read and its write. `trial` is the point's plain one.
+///
+/// A copy of the same job is held at the same message. Another job is held at each of its writes.
+pub(super) fn overlaps(
+    trial: &Trial,
+    point: usize,
+    calibration: &Calibration,
+    plan: &Plan,
+) -> Vec<Aim> {
+    // Before its first write, which may be that of the lock, a worker only connects and reads.
+    let first_write = (1..)
+        .zip(&calibration.messages)
+        .find(|(_, message)| message.looks_like_a_write());
+    let first_write = first_write.map_or(0, |(number, _)| number);
+    if point < first_write
+        && calibration
+            .writes
+            .first()
+            .is_none_or(|known| first_write <= *known)
+    {
+        return Vec::new();
+    }
+
+    let second = marks(trial.second.messages());
+    if plan.setup.successor.is_none() {
+        return Vec::from_iter(Aim::counterpart(
+            &marks(&trial.first.traffic.messages),
+            trial.held,
+            &marks(&calibration.messages),
+            &second,
+        ));
+    }
+
+    let may_write = |message: &Message| message.looks_like_a_write() || !message.marks.has_words();
+    if !calibration.writes.contains(&point)
+        && !may_write(&trial.first.traffic.messages[trial.held - 1])
+    {
+        return Vec::new();
+    }
+
+    let mut seen = HashSet::new();
+    let writes = (1..)
+        .zip(trial.second.messages())
+        .filter(|(_, message)| may_write(message) && seen.insert(message.marks.key()));
+    let aims: Vec<_> = writes
+        .filter_map(|(number, _)| Aim::counterpart(&second, number, &second, &second))
+        .collect();
+    aims[aims.len().saturating_sub(MAX_OVERLAPS)..].to_vec()
 }
 
 fn last_failure(points: &Points) -> Option<usize> {
@@ -55,10 +215,10 @@ fn last_failure(points: &Points) -> Option<usize> {
         .map(|point| point.point)
 }
 
-/// Returns the failed points and the next tried point, if the failures may all precede the acquisition of the lock.
+/// Returns the next tried point after the failed ones, if the failures may all precede the acquisition of the lock.
 /// That requires that all tried points up to the last failure have failed, and that the first copy may own the lock
 /// at the next point.
-pub(super) fn leading_failures(points: &Points) -> Option<(Vec<usize>, PointReport)> {
+pub(super) fn leading_failures(points: &Points) -> Option<PointReport> {
     let last = last_failure(points)?;
     let is_leading = points
         .range(..last)
@@ -69,30 +229,31 @@ pub(super) fn leading_failures(points: &Points) -> Option<(Vec<usize>, PointRepo
         Some(Takeover::Complete | Takeover::Missing | Takeover::Waited)
     );
 
-    let failed = points.range(..=last).map(|(number, _)| *number).collect();
-    (is_leading && may_hold_the_lock).then_some((failed, *next))
+    (is_leading && may_hold_the_lock).then_some(*next)
 }
 
-/// The first point at which the lock may have kept the second copy out.
+/// The points at which the lock itself may have kept the second copy waiting.
 ///
-/// The second copy may have waited for a row lock, or for the lock itself. `--expire` should have freed the latter,
-/// so with that option a wait also counts.
-pub(super) fn first_doubt(points: &Points, has_expire: bool) -> Option<usize> {
-    let is_doubt = |point: &&PointReport| match point.takeover {
-        Some(Takeover::Missing) => true,
-        Some(Takeover::Waited) => has_expire,
-        _ => false,
-    };
-    points.values().find(is_doubt).map(|point| point.point)
+/// The second copy may have waited for a row lock, or for the lock itself, which `--expire` should have freed.
+pub(super) fn doubts(points: &Points, has_expire: bool) -> Vec<usize> {
+    with_takeover(points, Takeover::Waited)
+        .into_iter()
+        .filter(|_| has_expire)
+        .collect()
 }
 
-/// The middle one of the points at which the second copy did the work.
-pub(super) fn middle_takeover(points: &Points) -> Option<usize> {
-    let complete: Vec<_> = points
+pub(super) fn with_takeover(points: &Points, takeover: Takeover) -> Vec<usize> {
+    let matching = points
         .values()
-        .filter(|point| point.takeover == Some(Takeover::Complete))
-        .collect();
-    complete.get(complete.len() / 2).map(|point| point.point)
+        .filter(|point| point.takeover == Some(takeover));
+    matching.map(|point| point.point).collect()
+}
+
+/// Orders points by their distance from the middle one, because a job's first and last messages lie outside its lock.
+pub(super) fn from_the_middle(mut points: Vec<usize>) -> Vec<usize> {
+    let middle = points.get(points.len() / 2).copied().unwrap_or_default();
+    points.sort_by_key(|point| point.abs_diff(middle));
+    points
 }
 
 /// Points at 1/4, 1/2, 3/4, 7/8 and so on of a job's messages. They are denser towards the end, because the worker's
@@ -157,6 +318,7 @@ mod tests {
                     point,
                     takeover: Some(takeover),
                     data: Data::Intact,
+                    overlapped: false,
                 },
             ))
         };
@@ -164,13 +326,13 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_takeover_is_compared_with_its_nearest_neighbours() {
-        let points = points("CCWMMCC");
+    fn a_wait_is_compared_with_its_nearest_neighbours() {
+        let points = points("CCWMWCC");
         assert_eq!(
-            [false, true].map(|has_expire| first_doubt(&points, has_expire)),
-            [Some(4), Some(3)]
+            [false, true].map(|has_expire| doubts(&points, has_expire)),
+            [vec![], vec![3, 5]]
         );
-        assert_eq!(takeovers_around(&points, 4), [Some(2), Some(6)]);
+        assert_eq!(takeovers_around(&points, 3), [Some(2), Some(6)]);
     }
 
     #[test]

@@ -8,13 +8,17 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::{data::DataResult, inconclusive::Inconclusive, untested::Untested};
+use super::plan::{Plan, Selection};
+use crate::{
+    data::DataResult, inconclusive::Inconclusive, passwords::Passwords, untested::Untested,
+};
 
-pub(super) const VERSION: &str = "fencedlock.dev/stall-drill/v1";
+const VERSION: &str = "fencedlock.dev/stall-drill/v1";
 
 /// The output of `fencedlock drill --via VARIABLE --output json`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "a JSON format")]
 pub struct StallReport {
     /// The format version: `fencedlock.dev/stall-drill/v1`.
     pub version: &'static str,
@@ -40,12 +44,22 @@ pub struct StallReport {
     pub seed: Option<u64>,
     /// The points that were tried, in the order of the messages.
     pub points: Vec<PointReport>,
-    /// One point at which the data was damaged: the last that shows a late write, if any does.
+    /// The point at which the data was damaged. The drill ends there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
     /// The reason why the drill ended early, or says nothing about the worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inconclusive: Option<Inconclusive>,
+    /// What a pass lacks besides that.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(default)]
+    pub also_missing: Vec<Inconclusive>,
+    /// Whether the user chose the points, with `--sample` or `--point`.
+    pub is_sample: bool,
+    /// Whether the second copy was another job, that of `--successor`.
+    pub has_successor: bool,
+    /// Whether `--change` changed the input between the copies.
+    pub changes_input: bool,
     /// What this drill did not test.
     pub untested: Vec<Untested>,
 }
@@ -53,7 +67,7 @@ pub struct StallReport {
 /// The result of the drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub enum Outcome {
-    /// The data held at every tried point.
+    /// The data held at every tried point, and the drill could have shown a defect.
     Passed,
     /// A stall damaged the data.
     Failed,
@@ -64,13 +78,15 @@ pub enum Outcome {
 /// The result of stalling the first copy at one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct PointReport {
-    /// The number of the message, from 1.
+    /// The number of the message, from 1. One above `messages` is of a message that only later runs sent.
     pub point: usize,
     /// What the second copy achieved. Absent if the first copy ended before this message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub takeover: Option<Takeover>,
     /// The data after both copies had ended.
     pub data: Data,
+    /// Whether the first copy was also resumed while the second was suspended.
+    pub overlapped: bool,
 }
 
 /// What the second copy achieved while the first was suspended.
@@ -93,7 +109,7 @@ pub enum Data {
     Intact,
     /// `--check` failed, or a former owner changed the output of `--state`.
     Damaged,
-    /// The point was not reached, or the first copy was entitled to change the output of `--state`.
+    /// The point was not reached, the work was left undone, or the first copy was entitled to change the output of `--state`.
     NotJudged,
 }
 
@@ -111,7 +127,7 @@ pub struct Failure {
     pub first_output: String,
     /// The last output of the second copy.
     pub second_output: String,
-    /// The shell command that repeats this point.
+    /// The options that make the same drill repeat only this point.
     pub repeat: String,
     /// The ways to prevent the damage, the simplest first.
     pub remedies: Vec<String>,
@@ -138,6 +154,63 @@ pub enum Actor {
     Second,
     /// The drill itself.
     Drill,
+}
+
+impl StallReport {
+    /// The report of a drill that has tried nothing yet.
+    pub(crate) fn new(plan: &Plan, at: Time) -> Self {
+        let program = plan.setup.command.first().cloned().unwrap_or_default();
+        let mut via: Vec<_> = plan
+            .routes
+            .iter()
+            .map(|route| route.variable().to_owned())
+            .collect();
+        via.dedup();
+
+        Self {
+            version: VERSION,
+            at,
+            worker: program.display().to_string(),
+            via,
+            passed: false,
+            outcome: Outcome::Inconclusive,
+            class: None,
+            messages: None,
+            seed: match plan.selection {
+                Selection::One { .. } => None,
+                Selection::Sample { seed, .. } | Selection::All { seed } => Some(seed),
+            },
+            points: Vec::new(),
+            failure: None,
+            inconclusive: None,
+            also_missing: Vec::new(),
+            is_sample: !matches!(plan.selection, Selection::All { .. }),
+            has_successor: plan.setup.successor.is_some(),
+            changes_input: plan.setup.change_command().is_some(),
+            untested: Vec::new(),
+        }
+    }
+
+    /// Everything that keeps the drill from a result.
+    pub fn causes(&self) -> impl Iterator<Item = &Inconclusive> {
+        self.inconclusive.iter().chain(&self.also_missing)
+    }
+
+    /// Masks passwords in all output of the user's programs.
+    pub(super) fn mask(&mut self, passwords: &Passwords) {
+        let causes = self.inconclusive.iter_mut().chain(&mut self.also_missing);
+        let of_failure = self.failure.iter_mut().flat_map(|failure| {
+            [
+                &mut failure.data.output,
+                &mut failure.first_output,
+                &mut failure.second_output,
+            ]
+        });
+
+        for output in causes.map(|cause| &mut cause.output).chain(of_failure) {
+            passwords.mask(output);
+        }
+    }
 }
 
 impl Event {

@@ -7,6 +7,7 @@ use super::{
     judge::Points,
     plan::{Plan, Selection},
     report::{Data, Outcome, PointReport, StallReport, Takeover},
+    schedule::LaterMessages,
 };
 use crate::{data::DataTest, relay::Route, untested::Untested};
 
@@ -16,7 +17,8 @@ const REMEDIES: [&str; 4] = [
      same statement that writes.",
     "If the data is in one SQL database, lock it in the transaction that reads and writes it, with SELECT … FOR UPDATE.",
     "Fence the lock. For PostgreSQL, MySQL, Redis and Kubernetes, `fencedlock init` generates what you need. In other \
-     stores, keep the highest epoch with the data, and compare it in every write. A fence ends a former owner between \
+     stores, keep the highest epoch with the data, and compare it in every write. Activate it first: a new owner stores \
+     its epoch before it reads anything. A fence ends a former owner between \
      two transactions, so put writes that belong together into one, and drill again.",
     "For mail, payments and other services, send an idempotency key that names the work, and see `fencedlock ledger \
      --help`.",
@@ -53,7 +55,7 @@ pub(super) fn remedies(
         .collect()
 }
 
-/// The result in one sentence, and what it says about the lock's class.
+/// The result in one sentence, and what follows from it.
 pub fn conclusion(report: &StallReport) -> [String; 2] {
     let count = |data| {
         report
@@ -66,18 +68,38 @@ pub fn conclusion(report: &StallReport) -> [String; 2] {
     let messages = report.messages.unwrap_or_default();
 
     match report.outcome {
-        Outcome::Passed if report.points.len() < messages => [
-            format!("Passed a sample: {} of {messages} points were tried, and the data was damaged at none.", report.points.len()),
-            "A defect may show at only one point, so try them all before you rely on this worker.".into(),
-        ],
-        Outcome::Passed => [
-            format!("Passed: the data held at {} of {tried}, and was damaged at none.", count(Data::Intact)),
-            "Keep this drill in CI. If nothing fences this worker, and the drill has checked all that it writes, its lock is \
-             EfficiencyOnly."
+        Outcome::Passed if report.is_sample && report.points.len() < messages => [
+            format!(
+                "Passed a sample: {} of {messages} points were tried, and the data was damaged at none.",
+                report.points.len()
+            ),
+            "A defect may show at only one point, so try them all before you rely on this worker."
                 .into(),
         ],
+        Outcome::Passed => [
+            format!(
+                "Passed: the data held at {} of {tried}, and was damaged at none.",
+                count(Data::Intact)
+            ),
+            format!(
+                "This job survives a stall in which {} takes over, with {} input. Keep this drill in CI.",
+                if report.has_successor {
+                    "--successor"
+                } else {
+                    "a copy of it"
+                },
+                if report.changes_input {
+                    "changed"
+                } else {
+                    "the same"
+                }
+            ),
+        ],
         Outcome::Failed => [
-            format!("FAILED: a stall damaged the data at {} of {tried}.", count(Data::Damaged)),
+            format!(
+                "FAILED: a stall damaged the data at {} of {tried}.",
+                count(Data::Damaged)
+            ),
             "This lock is CorrectnessCritical, and it does not protect the data.".into(),
         ],
         Outcome::Inconclusive => [
@@ -117,26 +139,43 @@ pub(super) fn ranges(numbers: &[usize]) -> String {
     ranges.join(", ")
 }
 
-pub(super) fn untested(plan: &Plan, calibration: &Calibration, points: &Points) -> Vec<Untested> {
+pub(super) fn untested(
+    plan: &Plan,
+    calibration: &Calibration,
+    points: &Points,
+    later: &LaterMessages,
+) -> Vec<Untested> {
     let item = |what: &str, why: &str| Untested {
         what: what.to_owned(),
         why: why.to_owned(),
     };
     let mut items = Vec::new();
 
-    let untried = (1..=calibration.messages)
+    let messages = calibration.messages.len();
+    let untried = (1..=messages)
         .filter(|point| !points.contains_key(point))
         .count();
     if untried > 0 {
         let why = match plan.selection {
-            Selection::One { .. } => "--point chose one".to_owned(),
-            Selection::Sample { seed, .. } => format!(
-                "the drill tried a sample with --seed {seed}: use another seed, or raise --time-limit and --sample"
-            ),
+            _ if points.values().any(|point| point.data == Data::Damaged) => {
+                "the drill ends at its first failure"
+            }
+            Selection::One { .. } => "--point chose one",
+            Selection::Sample { .. } => "--sample chose the others",
+            Selection::All { .. } => {
+                "the drill ended first. It tries the repetitions of a message last, until --time-limit"
+            }
         };
         items.push(item(
-            &format!("{untried} of {}", plural(calibration.messages, "point")),
-            &why,
+            &format!("{untried} of {}", plural(messages, "point")),
+            why,
+        ));
+    }
+
+    if let (_, count @ 1..) = later.count_untried() {
+        items.push(item(
+            &plural(count, "further message"),
+            "a second copy sent them, and no first copy did",
         ));
     }
 
@@ -151,19 +190,35 @@ pub(super) fn untested(plan: &Plan, calibration: &Calibration, points: &Points) 
         items.push(item(&format!("a takeover at {}", ranges(&numbers)), limit));
     }
 
-    if !calibration.shows_work {
+    if matches!(plan.data_test, DataTest::Invariant(_)) {
         items.push(item(
-            "that --check can fail",
-            "it also passes before the worker has run, so the drill only counted the second copy's requests. A check \
-             that fails until the work is done shows more",
+            "that the work gets done",
+            "--invariant also holds before the work, so the drill only compared the second copy's messages. --check shows more",
         ));
     }
+    if calibration.pace.is_some() {
+        items.push(item(
+            "a daemon's later work",
+            "the worker did not exit in its first run, so each copy was terminated once its work was quiet",
+        ));
+    }
+    if !calibration.peers.is_empty() {
+        let peers: Vec<_> = calibration.peers.iter().map(ToString::to_string).collect();
+        items.push(item(
+            &format!("the worker's messages to {}", peers.join(" and ")),
+            "no --via leads there, and the tested data was not seen to change that way",
+        ));
+    }
+    items.push(item(
+        "the lock's other jobs",
+        "drill each pair of them with --successor, in both orders",
+    ));
 
     let variables: Vec<_> = plan.routes.iter().map(Route::variable).collect();
     items.push(item(
         "other work",
         &format!(
-            "branches that this input does not take, connections other than {}, data that {} does not read, and a \
+            "branches that this input does not take, connections other than {}, data that {} does not read, damage that heals before the end, and a \
              failover of the store",
             variables.join(" and "),
             plan.data_test.flag()

@@ -3,26 +3,43 @@
 //! A point is a message at which the first copy is stalled, and a trial is one run with such a stall. If the trials
 //! leave open whether the first copy owned the lock, a control experiment repeats one without expiring the lock.
 
-use std::{io, time::Instant};
+use std::{collections::BTreeMap, io, time::Instant};
 
 use fencedlock_admin::child_process::Signals;
 use fencedlock_core::api::LockClass;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
 use super::{
-    calibration::{Calibration, calibrate},
-    judge::{self, Points},
+    calibration::{Calibration, calibrate, check_for_drift},
+    judge::{self, Judgement, Points},
+    missing::{self, Evidence},
     plan::{Plan, Selection},
-    report::{Data, Failure, Outcome, PointReport, StallReport, Takeover, VERSION},
+    report::{Data, Failure, Outcome, PointReport, StallReport, Takeover},
+    schedule::{self, LaterMessages, Schedule},
     stage::Stage,
     summary, timeline,
-    trial::{self, Lock, Trial},
+    trial::{self, Scenario, Trial},
 };
 use crate::{
-    data::{DataResult, DataTest},
+    data::{DataResult, DataTest, Observation},
+    descendants::Orphanage,
     inconclusive::{Inconclusive, Reason},
+    relay::Aim,
     setup::Grants,
 };
+
+/// How many runs in a row may lack the messages that only later runs sent, before the drill gives them up.
+const MAX_MISSES: usize = 6;
+/// The most control experiments that look for a point at which the lock is held.
+const MAX_CONTROLS: usize = 12;
+
+/// How a drill talks to its user.
+#[derive(Clone, Copy)]
+pub struct Console<'a> {
+    pub progress: &'a dyn Fn(Progress<'_>),
+    /// Asks whether the drill may have the described effect.
+    pub confirm: &'a dyn Fn(&str) -> bool,
+}
 
 /// A step that the drill begins or has completed.
 #[derive(Clone, Copy, Debug)]
@@ -50,326 +67,499 @@ pub enum Progress<'a> {
 pub async fn run<'a>(
     plan: &'a Plan,
     grants: Option<&'a mut dyn Grants>,
-    progress: &'a dyn Fn(Progress<'_>),
+    console: Console<'a>,
 ) -> io::Result<StallReport> {
-    let at = Time(Timestamp::now());
+    let mut report = StallReport::new(plan, Time(Timestamp::now()));
     let mut signals = Signals::new()?;
-    let mut sweep = Sweep {
-        stage: Stage::new(plan, grants),
-        progress,
-        calibration: None,
-        points: Points::new(),
-        failure: None,
-        idle_output: None,
-    };
+    let orphanage = Orphanage::open()?;
+    let mut stage = Stage::new(plan, grants, console.confirm);
 
-    let result = tokio::select! {
-        result = Box::pin(sweep.run()) => result,
-        _ = signals.next() => Err(Inconclusive::new(Reason::Interrupted, "the drill was interrupted")),
-    };
-    Ok(sweep.into_report(at, result.err()))
-}
+    // No signal ends the opening or the closing, so that a database that was set aside always comes back.
+    let mut causes = Vec::from_iter(stage.open().await.err());
+    if causes.is_empty() {
+        let (mut calibration, mut results) = (None, Results::default());
+        let drill = Box::pin(calibrate_and_sweep(
+            &mut stage,
+            console,
+            &mut calibration,
+            &mut results,
+        ));
+        causes = tokio::select! {
+            result = drill => result.unwrap_or_else(|cause| vec![cause]),
+            _ = signals.next() => vec![Inconclusive::new(Reason::Interrupted, "the drill was interrupted")],
+        };
 
-struct Sweep<'a> {
-    stage: Stage<'a>,
-    progress: &'a dyn Fn(Progress<'_>),
-    calibration: Option<Calibration>,
-    points: Points,
-    /// The failure that the report shows, and whether the resumed copy caused it.
-    failure: Option<(bool, Failure)>,
-    /// The output of a second copy that did not take over.
-    idle_output: Option<String>,
-}
-
-impl Sweep<'_> {
-    async fn run(&mut self) -> Result<(), Inconclusive> {
-        let plan = self.stage.plan;
-        let began = Instant::now();
-
-        (self.progress)(Progress::Calibrating);
-        let calibration = calibrate(&mut self.stage).await?;
-        self.calibration = Some(calibration.clone());
-        (self.progress)(Progress::Calibrated {
-            messages: calibration.messages,
+        report.untested = calibration.as_ref().map_or_default(|calibration| {
+            summary::untested(plan, calibration, &results.points, &results.later)
         });
+        report.messages = calibration.map(|calibration| calibration.messages.len());
+        report.points = results.points.into_values().collect();
+        report.failure = results.failure;
+    }
+    causes.extend(stage.close().await.err());
+    drop(orphanage);
 
-        let planned = plan
-            .selection
-            .points(calibration.messages, &calibration.landmarks);
-        for point in &planned {
-            self.try_point(&calibration, *point, planned.len()).await?;
-            if began.elapsed() >= plan.time_limit {
+    report.outcome = match (&report.failure, &causes[..]) {
+        (Some(_), _) => Outcome::Failed,
+        (None, []) => Outcome::Passed,
+        (None, _) => Outcome::Inconclusive,
+    };
+    report.passed = report.outcome == Outcome::Passed;
+    report.class = report
+        .failure
+        .as_ref()
+        .map(|_| LockClass::CorrectnessCritical);
+
+    let mut causes = causes.into_iter();
+    (report.inconclusive, report.also_missing) = (causes.next(), causes.collect());
+    report.mask(&plan.passwords());
+    Ok(report)
+}
+
+/// Returns what a pass lacks. The results so far outlast an interruption.
+async fn calibrate_and_sweep<'a>(
+    stage: &mut Stage<'a>,
+    console: Console<'a>,
+    calibration: &mut Option<Calibration>,
+    results: &mut Results,
+) -> Result<Vec<Inconclusive>, Inconclusive> {
+    let began = Instant::now();
+    (console.progress)(Progress::Calibrating);
+    let calibration = &*calibration.insert(calibrate(stage).await?);
+    (console.progress)(Progress::Calibrated {
+        messages: calibration.messages.len(),
+    });
+
+    let mut sweep = Sweep {
+        schedule: schedule::of(stage.plan.selection, calibration),
+        stage,
+        console,
+        calibration,
+        results,
+        began,
+        suspect: None,
+        controls: BTreeMap::new(),
+        evidence: Evidence::default(),
+    };
+    sweep.run().await
+}
+
+#[derive(Default)]
+struct Results {
+    points: Points,
+    later: LaterMessages,
+    /// Damage that an undisturbed run has confirmed.
+    failure: Option<Failure>,
+}
+
+struct Sweep<'a, 's> {
+    stage: &'s mut Stage<'a>,
+    console: Console<'a>,
+    calibration: &'s Calibration,
+    schedule: Schedule,
+    results: &'s mut Results,
+    began: Instant,
+    /// A change of `--state` by a first copy that did not hold the lock yet.
+    suspect: Option<Failure>,
+    /// For each point of a control experiment, whether the first copy held the lock.
+    controls: BTreeMap<usize, bool>,
+    evidence: Evidence,
+}
+
+impl Sweep<'_, '_> {
+    async fn run(&mut self) -> Result<Vec<Inconclusive>, Inconclusive> {
+        for messages in &self.calibration.other_runs {
+            self.results.later.note(self.calibration, messages, true);
+        }
+
+        for (points, overlaps) in [
+            (self.schedule.required.clone(), true),
+            (self.schedule.optional.clone(), false),
+        ] {
+            for point in points {
+                if self.goes_on() {
+                    self.try_point(point, overlaps).await?;
+                }
+            }
+            self.try_later_messages().await?;
+        }
+
+        self.excuse_changes_before_the_lock().await?;
+        // This may try more points, and one of them may fail.
+        self.evidence.shows_a_takeover =
+            self.results.failure.is_none() && self.shows_a_takeover().await?;
+        self.excuse_changes_before_the_lock().await?;
+        if self.results.failure.is_some() {
+            return Ok(Vec::new());
+        }
+
+        if !judge::with_takeover(&self.results.points, Takeover::Missing).is_empty() {
+            check_for_drift(self.stage).await?;
+        }
+        self.evidence.untried_later_messages = self.results.later.count_untried().0;
+        self.evidence.is_granted = self.stage.grants_the_lock();
+        self.evidence.lacks_consent = self.stage.expiries.lacks_consent();
+        Ok(missing::list(
+            self.stage.plan,
+            self.calibration,
+            &self.schedule,
+            &self.results.points,
+            &self.evidence,
+        ))
+    }
+
+    /// The first point is tried in any case.
+    fn goes_on(&self) -> bool {
+        self.results.failure.is_none()
+            && (self.results.points.is_empty() || self.began.elapsed() < self.stage.plan.time_limit)
+    }
+
+    fn aims(&self, point: usize) -> Vec<Aim> {
+        match self.stage.plan.selection {
+            Selection::One {
+                fingerprint: Some(fingerprint),
+                ..
+            } if point > self.calibration.messages.len() => {
+                vec![Aim::Fingerprints([fingerprint].into())]
+            }
+            _ => self.calibration.landmarks.aims(point),
+        }
+    }
+
+    async fn trial(
+        &mut self,
+        aims: &[Aim],
+        scenario: &Scenario,
+    ) -> Result<Option<Trial>, Inconclusive> {
+        Box::pin(trial::run(self.stage, self.calibration, aims, scenario)).await
+    }
+
+    async fn try_point(&mut self, point: usize, overlaps: bool) -> Result<(), Inconclusive> {
+        let aims = self.aims(point);
+        let trial = self.trial(&aims, &Scenario::Takeover).await?;
+        self.complete_point(point, trial, overlaps.then_some(&aims))
+            .await
+    }
+
+    /// Stalls at the messages that the calibration's run lacked. They get the numbers after its own.
+    async fn try_later_messages(&mut self) -> Result<(), Inconclusive> {
+        let mut misses = 0;
+
+        while let Some(aim) = self.results.later.aim()
+            && matches!(self.stage.plan.selection, Selection::All { .. })
+            && self.goes_on()
+            && misses < MAX_MISSES
+        {
+            let Some(trial) = self.trial(&[aim], &Scenario::Takeover).await? else {
+                misses += 1;
+                continue;
+            };
+
+            let fingerprint = trial.first.traffic.messages[trial.held - 1]
+                .marks
+                .fingerprint();
+            let last = self
+                .results
+                .points
+                .last_key_value()
+                .map_or(0, |(point, _)| *point);
+            self.results.later.mark_tried(fingerprint);
+            misses = 0;
+
+            let point = last.max(self.calibration.messages.len()) + 1;
+            self.complete_point(
+                point,
+                Some(trial),
+                Some(&[Aim::Fingerprints([fingerprint].into())]),
+            )
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Judges a point's plain trial, lets the copies overlap there if it has `aims`, and reports the progress.
+    async fn complete_point(
+        &mut self,
+        point: usize,
+        trial: Option<Trial>,
+        aims: Option<&[Aim]>,
+    ) -> Result<(), Inconclusive> {
+        let plan = self.stage.plan;
+        let mut result = PointReport {
+            point,
+            takeover: None,
+            data: Data::NotJudged,
+            overlapped: false,
+        };
+
+        if let Some(trial) = &trial {
+            self.results.later.note(
+                self.calibration,
+                &trial.first.traffic.messages[..trial.held],
+                true,
+            );
+            if plan.setup.successor.is_none() {
+                self.results
+                    .later
+                    .note(self.calibration, trial.second.messages(), false);
+            }
+
+            let takeover =
+                judge::takeover(trial, self.calibration, plan, self.stage.grants_the_lock());
+            result.takeover = Some(takeover);
+            if takeover == Takeover::Missing {
+                self.evidence.idle_output.clone_from(&trial.second.output);
+            }
+            result.data = self.judge(point, trial, takeover, None).await?;
+
+            if let (Some(aims), Takeover::Complete, Data::Intact) = (aims, takeover, result.data) {
+                self.overlap(&mut result, trial, aims).await?;
+            }
+        }
+
+        self.results.points.insert(point, result);
+        let done = self.results.points.len();
+        let route = trial.map(|trial| trial.first.traffic.messages[trial.held - 1].route);
+        let route = route.or_else(|| Some(self.calibration.messages.get(point - 1)?.route));
+        (self.console.progress)(Progress::Tried {
+            result,
+            via: route.map_or("", |route| plan.routes[route].variable()),
+            done,
+            planned: done.max(self.schedule.required.len() + self.schedule.optional.len()),
+        });
+        Ok(())
+    }
+
+    /// Repeats a point whose `plain` trial has held, with the second copy suspended when the first resumes.
+    async fn overlap(
+        &mut self,
+        result: &mut PointReport,
+        plain: &Trial,
+        aims: &[Aim],
+    ) -> Result<(), Inconclusive> {
+        for second in judge::overlaps(plain, result.point, self.calibration, self.stage.plan) {
+            self.evidence.planned_overlaps += 1;
+            let Some(trial) = self
+                .trial(aims, &Scenario::Overlap(second))
+                .await?
+                .filter(Trial::has_overlapped)
+            else {
+                continue;
+            };
+
+            result.overlapped = true;
+            if self
+                .judge(result.point, &trial, Takeover::Complete, Some(&plain.data))
+                .await?
+                == Data::Damaged
+            {
+                result.data = Data::Damaged;
                 break;
             }
         }
-
-        if matches!(plan.data_test, DataTest::State(_)) && !self.stage.grants_the_lock() {
-            self.excuse_changes_before_the_lock(&calibration).await?;
-        }
-
-        // `shows_a_takeover` may try more points, and one of them may fail, so the failure is tested again.
-        if self.failure.is_none()
-            && !self.shows_a_takeover(&calibration).await?
-            && self.failure.is_none()
-        {
-            return Err(self.no_takeover(&calibration));
-        }
         Ok(())
     }
 
-    /// Runs the trial of one point, records its result, and reports the progress.
-    async fn try_point(
+    /// Judges the data of the trial that has just ended, with a further run if that is needed.
+    async fn judge(
         &mut self,
-        calibration: &Calibration,
         point: usize,
-        planned: usize,
-    ) -> Result<(), Inconclusive> {
-        let result = match trial::run(&mut self.stage, calibration, point, Lock::Expires).await? {
-            Some(trial) => self.evaluate(&trial, calibration),
-            None => PointReport {
-                point,
-                takeover: None,
-                data: Data::NotJudged,
-            },
-        };
-
-        self.points.insert(point, result);
-        let done = self.points.len();
-        let route = calibration.routes.get(point - 1);
-        (self.progress)(Progress::Tried {
-            result,
-            via: route.map_or("", |route| self.stage.plan.routes[*route].variable()),
-            done,
-            planned: planned.max(done),
-        });
-        Ok(())
-    }
-
-    /// Judges a trial, and keeps the details that the report may need.
-    fn evaluate(&mut self, trial: &Trial, calibration: &Calibration) -> PointReport {
-        let takeover = judge::takeover(trial, calibration, self.stage.grants_the_lock());
-        if takeover == Takeover::Missing {
-            self.idle_output = Some(trial.second.output.clone());
-        }
-
-        let data = match judge::data(trial, takeover) {
-            None => Data::NotJudged,
-            Some(result) if result.held => Data::Intact,
-            Some(result) => {
-                // The report shows a late write if there is one, and the point that is closest to it.
-                let is_late_write = !trial.failed_before_resumption();
-                let shown = self
-                    .failure
-                    .as_ref()
-                    .map(|(is_late_write, failure)| (*is_late_write, failure.point));
-                if shown < Some((is_late_write, trial.point)) {
-                    self.failure = Some((
-                        is_late_write,
-                        self.describe_failure(trial, calibration, result),
-                    ));
-                }
-                Data::Damaged
-            }
-        };
-
-        PointReport {
-            point: trial.point,
-            takeover: Some(takeover),
-            data,
-        }
-    }
-
-    fn describe_failure(
-        &self,
         trial: &Trial,
-        calibration: &Calibration,
-        data: DataResult,
-    ) -> Failure {
-        let plan = self.stage.plan;
-        let is_granted = self.stage.grants_the_lock();
-        let (options, worker) = &plan.command_line;
-        let fingerprint = calibration.landmarks.fingerprint(trial.point);
-        let fingerprint =
-            fingerprint.map_or_else(String::new, |hash| format!(" --fingerprint {hash}"));
+        takeover: Takeover,
+        without_overlap: Option<&Observation>,
+    ) -> Result<Data, Inconclusive> {
+        match judge::data(
+            trial,
+            takeover,
+            self.calibration,
+            self.stage.plan,
+            without_overlap,
+        ) {
+            Judgement::Intact => return Ok(Data::Intact),
+            Judgement::Damaged(result) => {
+                self.record_damage(point, trial, result).await?;
+                return Ok(Data::Damaged);
+            }
+            Judgement::Undone => {
+                if !trial::third_copy_does_the_work(self.stage, self.calibration).await? {
+                    check_for_drift(self.stage).await?;
+                    self.evidence.undone.push(point);
+                    trial
+                        .data
+                        .failed_check()
+                        .unwrap_or_default()
+                        .clone_into(&mut self.evidence.undone_output);
+                }
+            }
+            Judgement::Unknown => self.evidence.unjudged_overlaps.push(point),
+            Judgement::Entitled => {}
+        }
+        Ok(Data::NotJudged)
+    }
 
-        Failure {
-            point: trial.point,
-            timeline: timeline::of(trial, &data, plan, is_granted),
+    async fn record_damage(
+        &mut self,
+        point: usize,
+        trial: &Trial,
+        data: DataResult,
+    ) -> Result<(), Inconclusive> {
+        let (plan, is_granted) = (self.stage.plan, self.stage.grants_the_lock());
+        let is_known = point <= self.calibration.messages.len();
+        let fingerprint = if is_known {
+            self.calibration.landmarks.fingerprint(point)
+        } else {
+            Some(
+                trial.first.traffic.messages[trial.held - 1]
+                    .marks
+                    .fingerprint(),
+            )
+        };
+
+        let failure = Failure {
+            point,
+            timeline: timeline::of(trial, point, &data, plan, is_granted),
             data,
             first_output: trial.first.output.clone(),
             second_output: trial.second.output.clone(),
-            repeat: format!("{options} --point {}{fingerprint} -- {worker}", trial.point),
+            repeat: format!(
+                "--point {point}{}",
+                fingerprint.map_or_default(|hash| format!(" --fingerprint {hash}"))
+            ),
             remedies: summary::remedies(plan, is_granted, trial.failed_before_resumption()),
+        };
+
+        let is_mere_change = matches!(plan.data_test, DataTest::State(_))
+            && trial.broken_invariant.is_none()
+            && !trial.has_overlapped();
+        if is_mere_change && is_known && !is_granted && !self.holds_the_lock(point).await? {
+            self.suspect = self
+                .suspect
+                .take()
+                .filter(|other| other.point > point)
+                .or(Some(failure));
+            return Ok(());
         }
+        self.confirm(failure).await
+    }
+
+    async fn confirm(&mut self, failure: Failure) -> Result<(), Inconclusive> {
+        check_for_drift(self.stage).await?;
+        self.results.failure = Some(failure);
+        Ok(())
     }
 
     /// Whether the first copy's lock keeps the second from doing the work at a point, unless it expires.
-    async fn holds_the_lock(
-        &mut self,
-        calibration: &Calibration,
-        point: usize,
-    ) -> Result<bool, Inconclusive> {
-        (self.progress)(Progress::Comparing { point });
-        let control = trial::run(&mut self.stage, calibration, point, Lock::IsKept).await?;
-        Ok(control
-            .is_some_and(|trial| judge::takeover(&trial, calibration, false) != Takeover::Complete))
+    async fn holds_the_lock(&mut self, point: usize) -> Result<bool, Inconclusive> {
+        if let Some(known) = self.controls.get(&point) {
+            return Ok(*known);
+        }
+
+        (self.console.progress)(Progress::Comparing { point });
+        let control = self.trial(&self.aims(point), &Scenario::LockIsKept).await?;
+        let is_held = control.is_some_and(|trial| {
+            judge::takeover(&trial, self.calibration, self.stage.plan, false) != Takeover::Complete
+        });
+        self.controls.insert(point, is_held);
+        Ok(is_held)
     }
 
     /// A copy that stalls before it acquires the lock is the next owner when it resumes, and may change the state.
     /// That is accepted only if it holds no lock at any of the failed points, and does hold one after them.
-    async fn excuse_changes_before_the_lock(
-        &mut self,
-        calibration: &Calibration,
-    ) -> Result<(), Inconclusive> {
-        let Some((failed, next)) = judge::leading_failures(&self.points) else {
+    async fn excuse_changes_before_the_lock(&mut self) -> Result<(), Inconclusive> {
+        let Some(suspect) = self
+            .suspect
+            .take()
+            .filter(|_| self.results.failure.is_none())
+        else {
             return Ok(());
         };
 
-        for point in failed.iter().rev() {
-            if self.holds_the_lock(calibration, *point).await? {
-                return Ok(());
+        let is_excused = match judge::leading_failures(&self.results.points) {
+            Some(next) => {
+                next.takeover != Some(Takeover::Complete) || self.holds_the_lock(next.point).await?
             }
-        }
-
-        if next.takeover == Some(Takeover::Complete)
-            && !self.holds_the_lock(calibration, next.point).await?
-        {
-            return Ok(());
+            None => false,
+        };
+        if !is_excused {
+            return self.confirm(suspect).await;
         }
 
         for point in self
+            .results
             .points
             .values_mut()
             .filter(|point| point.data == Data::Damaged)
         {
             point.data = Data::NotJudged;
         }
-        self.failure = None;
         Ok(())
     }
 
     /// Whether the second copy took over from a first copy that held the lock.
     ///
-    /// If it did the work wherever work was left, the first copy held the lock at some of those points. Otherwise the
-    /// lock may never have expired, and a control experiment has to show that its expiry made the difference.
-    async fn shows_a_takeover(&mut self, calibration: &Calibration) -> Result<bool, Inconclusive> {
-        if self.stage.grants_the_lock()
-            || matches!(self.stage.plan.selection, Selection::One { .. })
-        {
-            return Ok(judge::has_survived_a_takeover(&self.points));
+    /// If it did the work wherever work was left, the first copy held the lock at some of those points. But if it waited, the lock may never
+    /// have expired. And with only a sample or an invariant, every point may lie outside the lock. A control experiment then decides.
+    async fn shows_a_takeover(&mut self) -> Result<bool, Inconclusive> {
+        let plan = self.stage.plan;
+        let has_expire = !plan.setup.expire.is_empty();
+        if !judge::with_takeover(&self.results.points, Takeover::Missing).is_empty() {
+            return Ok(false);
+        }
+        if self.stage.grants_the_lock() || matches!(plan.selection, Selection::One { .. }) {
+            return Ok(judge::has_survived_a_takeover(&self.results.points));
         }
 
-        if self.first_doubt().is_none() && self.points.len() < calibration.messages {
-            self.extend_sample_into_the_lock(calibration).await?;
+        if matches!(plan.selection, Selection::Sample { .. }) {
+            self.extend_sample_into_the_lock(has_expire).await?;
         }
-        let Some(mut doubt) = self.first_doubt() else {
-            return Ok(judge::has_survived_a_takeover(&self.points));
+
+        let points = &self.results.points;
+        let doubts = judge::doubts(points, has_expire);
+        let candidates = if !doubts.is_empty() {
+            doubts
+                .iter()
+                .flat_map(|doubt| judge::takeovers_around(points, *doubt))
+                .flatten()
+                .collect()
+        } else if matches!(plan.data_test, DataTest::Invariant(_)) {
+            judge::from_the_middle(judge::with_takeover(points, Takeover::Complete))
+        } else {
+            return Ok(judge::has_survived_a_takeover(points));
         };
 
-        while let Some(point) = judge::untried_before(&self.points, doubt) {
-            self.try_point(calibration, point, 0).await?;
-            doubt = self.first_doubt().unwrap_or(doubt);
-        }
-
-        for point in judge::takeovers_around(&self.points, doubt)
-            .into_iter()
-            .flatten()
-        {
-            if self.holds_the_lock(calibration, point).await? {
-                return Ok(judge::has_survived_a_takeover(&self.points));
+        for point in candidates {
+            if self.controls.len() < MAX_CONTROLS && self.holds_the_lock(point).await? {
+                return Ok(judge::has_survived_a_takeover(&self.results.points));
             }
         }
         Ok(false)
     }
 
-    fn first_doubt(&self) -> Option<usize> {
-        judge::first_doubt(&self.points, self.stage.plan.setup.expire.is_some())
-    }
-
-    /// A sample may lie wholly outside the lock. Unless a control experiment rules that out, this adds points
-    /// throughout the job.
-    async fn extend_sample_into_the_lock(
-        &mut self,
-        calibration: &Calibration,
-    ) -> Result<(), Inconclusive> {
-        if let Some(point) = judge::middle_takeover(&self.points)
-            && self.holds_the_lock(calibration, point).await?
+    /// A sample may lie wholly outside the lock, or wholly where the second copy waits. Unless a control experiment rules that out,
+    /// this adds points.
+    async fn extend_sample_into_the_lock(&mut self, has_expire: bool) -> Result<(), Inconclusive> {
+        let complete = judge::from_the_middle(judge::with_takeover(
+            &self.results.points,
+            Takeover::Complete,
+        ));
+        if let Some(point) = complete.first()
+            && self.holds_the_lock(*point).await?
         {
             return Ok(());
         }
 
-        for point in judge::spread(calibration.messages) {
-            if !self.points.contains_key(&point) {
-                self.try_point(calibration, point, 0).await?;
+        for point in judge::spread(self.calibration.messages.len()) {
+            if self.results.failure.is_none() && !self.results.points.contains_key(&point) {
+                self.try_point(point, true).await?;
             }
         }
-        Ok(())
-    }
 
-    /// The result of a drill in which no takeover was seen, with advice for the likely cause.
-    fn no_takeover(&self, calibration: &Calibration) -> Inconclusive {
-        let plan = self.stage.plan;
-        let advice = if matches!(plan.selection, Selection::One { .. }) {
-            format!(
-                "Choose another --point from 1 to {}, or omit it",
-                calibration.messages
-            )
-        } else if self.idle_output.is_none() && self.first_doubt().is_some() {
-            "It waited for the first copy wherever that held the lock. Make --expire end the session that holds it, or \
-             omit --expire if the lock cannot expire"
-                .to_owned()
-        } else if self.idle_output.is_none() {
-            "It waited for the first copy, or found no work left. Try more points".to_owned()
-        } else if self.stage.grants_the_lock() {
-            "Make sure that two copies can run side by side".to_owned()
-        } else if plan.setup.expire.is_some() {
-            "Make sure that --expire frees the lock at once, and that two copies can run side by side".to_owned()
-        } else {
-            "Set --lease-duration above the lock's timeout, or free the lock with --expire"
-                .to_owned()
-        };
-
-        let message =
-            format!("the second copy was never seen to take the lock from the first. {advice}");
-        Inconclusive::new(Reason::NoTakeover, message)
-            .with_output(self.idle_output.clone().unwrap_or_default())
-    }
-
-    fn into_report(self, at: Time, inconclusive: Option<Inconclusive>) -> StallReport {
-        let plan = self.stage.plan;
-        let outcome = match (&self.failure, &inconclusive) {
-            (Some(_), _) => Outcome::Failed,
-            (None, Some(_)) => Outcome::Inconclusive,
-            (None, None) => Outcome::Passed,
-        };
-
-        let untested = self
-            .calibration
-            .as_ref()
-            .map(|calibration| summary::untested(plan, calibration, &self.points));
-        let program = plan.setup.command.first().cloned().unwrap_or_default();
-
-        StallReport {
-            version: VERSION,
-            at,
-            worker: program.display().to_string(),
-            via: plan
-                .routes
-                .iter()
-                .map(|route| route.variable().to_owned())
-                .collect(),
-            passed: outcome == Outcome::Passed,
-            outcome,
-            class: (outcome == Outcome::Failed).then_some(LockClass::CorrectnessCritical),
-            messages: self.calibration.map(|calibration| calibration.messages),
-            seed: match plan.selection {
-                Selection::One { .. } => None,
-                Selection::Sample { seed, .. } => Some(seed),
-            },
-            points: self.points.into_values().collect(),
-            failure: self.failure.map(|(_, failure)| failure),
-            inconclusive,
-            untested: untested.unwrap_or_default(),
+        while let Some(doubt) = judge::doubts(&self.results.points, has_expire).first()
+            && let Some(point) = judge::untried_before(&self.results.points, *doubt)
+                .filter(|_| self.results.failure.is_none())
+        {
+            self.try_point(point, true).await?;
         }
+        Ok(())
     }
 }

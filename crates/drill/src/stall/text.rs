@@ -44,7 +44,7 @@ pub(crate) fn details(report: &StallReport) -> String {
     if let Some(failure) = &report.failure {
         text += &failure_details(failure);
     }
-    if let Some(inconclusive) = &report.inconclusive {
+    for inconclusive in report.causes() {
         text += &section("No result:", &format!("{}.", inconclusive.message));
         text += &section("The last output:", &inconclusive.output);
     }
@@ -80,8 +80,6 @@ fn failure_details(failure: &Failure) -> String {
         .map(|(number, remedy)| format!("{number}. {remedy}"))
         .collect();
 
-    // A line of a quoted script must not gain indentation.
-    let repeat: Vec<_> = failure.repeat.lines().map(printable).collect();
     [
         section(
             &format!("The stall at message {}:", failure.point),
@@ -90,14 +88,14 @@ fn failure_details(failure: &Failure) -> String {
         section("The data:", &failure.data.output),
         section("The first copy's last output:", &failure.first_output),
         section("The second copy's last output:", &failure.second_output),
-        format!("\nRepeat this point:\n  {}\n", repeat.join("\n")),
+        section("To repeat only this point, add:", &failure.repeat),
         section("Remedies, the simplest first:", &remedies.join("\n")),
     ]
     .concat()
 }
 
 /// A title above indented lines, or nothing if there are no lines.
-pub(crate) fn section(title: &str, body: &str) -> String {
+fn section(title: &str, body: &str) -> String {
     if body.is_empty() {
         return String::new();
     }

@@ -4,261 +4,305 @@ use std::time::{Duration, Instant};
 
 use super::{
     calibration::Calibration,
-    copy::{Run, WorkerCopy},
-    stage::Stage,
+    copy::{Goal, Run, Step, WorkerCopy},
+    stage::{Job, Stage, Unfinished},
 };
 use crate::{
-    data::Observation,
+    data::{DataTest, Observation},
     inconclusive::Inconclusive,
-    process::ShellCommand,
     relay::{Aim, HeldMessage},
 };
-
-/// How often the second copy is inspected.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long the second copy may wait in a control experiment.
 const SHORT_PATIENCE: Duration = Duration::from_millis(400);
 
-/// What happens to the lock while the first copy is suspended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Lock {
-    Expires,
-    /// A control experiment: the second copy can do the work only if the first does not hold the lock.
-    IsKept,
+/// What happens while the first copy is suspended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Scenario {
+    /// The lock expires, and the second copy runs to its end.
+    Takeover,
+    /// The lock expires, and the second copy is suspended at this message until the first has run on.
+    Overlap(Aim),
+    /// A control experiment without an expiry: the second copy can do the work only if the first does not hold the lock.
+    LockIsKept,
 }
 
 /// What the second copy was doing when the first was resumed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Second {
     Ended,
+    /// It was suspended at its message with this number.
+    Held(usize),
     /// Its message with this number had no answer.
     Blocked(usize),
     Running,
-    /// It had not started, because `--expire` had not ended.
+    /// It had not started, because `--expire` or `--change` had not ended.
     NotStarted,
 }
 
 /// The facts of one point.
-#[derive(Clone, Debug)]
 pub(super) struct Trial {
-    pub(super) point: usize,
     /// The number that the point's message had in this run.
     pub(super) held: usize,
-    pub(super) began_at: Instant,
     pub(super) suspended_at: Instant,
     pub(super) expired_at: Instant,
     pub(super) resumed_at: Instant,
+    /// When a second copy that was held was resumed.
+    pub(super) second_resumed_at: Option<Instant>,
     pub(super) checked_at: Instant,
     pub(super) first: Run,
     pub(super) second: Run,
     pub(super) second_at_resumption: Second,
-    /// The data before and after the second copy's run, if it was looked at, and the data at the end.
+    /// The data before the second copy's start, and at the first copy's resumption, if it was looked at.
     pub(super) data_at_stall: Option<Observation>,
     pub(super) data_at_resumption: Option<Observation>,
+    /// In an overlap, the data before the second copy was resumed.
+    pub(super) data_in_overlap: Option<Observation>,
     pub(super) data: Observation,
+    pub(super) broken_invariant: Option<Observation>,
 }
 
 impl Trial {
     /// Whether `--check` failed even before the first copy was resumed. A crash would then have done the same harm.
     pub(super) fn failed_before_resumption(&self) -> bool {
         let data = self.data_at_resumption.as_ref();
-        data.is_some_and(|data| data.failed_check().is_some())
+        self.second_at_resumption == Second::Ended
+            && data.is_some_and(|data| data.failed_check().is_some())
+    }
+
+    pub(super) const fn has_overlapped(&self) -> bool {
+        matches!(self.second_at_resumption, Second::Held(_))
     }
 }
 
 /// The second copy at the moment when the first is resumed.
-enum Successor {
+enum Successor<'a> {
     Ended(Run),
-    Unfinished(WorkerCopy, Second),
-    BehindExpire(ShellCommand),
+    Held(WorkerCopy<'a>, HeldMessage),
+    Unfinished(WorkerCopy<'a>, Second),
+    NotStarted(Unfinished<'a>),
 }
 
-/// Suspends the first copy at a point, runs the second copy, and resumes the first.
+/// The ends of both copies.
+struct Ends {
+    first: Run,
+    second: Run,
+    second_at_resumption: Second,
+    /// In an overlap, the time at which the second copy was resumed, and the data just before.
+    overlap: Option<(Instant, Option<Observation>)>,
+}
+
+/// Suspends the first copy at the first of the aims that it reaches, runs the second copy, and resumes the first.
 ///
-/// Returns `None` if the first copy ends before it reaches the point.
+/// Returns `None` if the first copy reaches none.
 pub(super) async fn run(
     stage: &mut Stage<'_>,
     calibration: &Calibration,
-    point: usize,
-    lock: Lock,
+    aims: &[Aim],
+    scenario: &Scenario,
 ) -> Result<Option<Trial>, Inconclusive> {
-    let Some((mut first, message, began_at)) = stall_first_copy(stage, calibration, point).await?
-    else {
+    let Some((mut first, message)) = stall_first_copy(stage, aims).await? else {
         return Ok(None);
     };
     let held = message.number;
     let suspended_at = Instant::now();
 
-    let unfinished_expire = match lock {
-        Lock::Expires => expire(stage).await?,
-        Lock::IsKept => None,
+    let unfinished = match scenario {
+        Scenario::LockIsKept => None,
+        _ => stage.expire_and_change(&first.relay).await?,
     };
     let expired_at = Instant::now();
 
-    let patience = match lock {
-        Lock::Expires => stage.plan.patience,
-        // A copy that waits for the lock would get it when it expires by itself.
-        Lock::IsKept => SHORT_PATIENCE,
-    };
-    let data_at_stall = observe_work(stage, calibration).await?;
-    let successor = match unfinished_expire {
-        Some(command) => Successor::BehindExpire(command),
-        None if stage.plan.work.is_some() => {
-            run_second_copy_for_a_while(stage, data_at_stall.as_ref(), patience).await?
-        }
-        None => run_second_copy(stage, calibration, patience).await?,
+    let data_at_stall = observe_work(stage).await?;
+    let successor = match unfinished {
+        Some(commands) => Successor::NotStarted(commands),
+        None => run_second_copy(stage, calibration, scenario, data_at_stall.as_ref()).await?,
     };
     let data_at_resumption = match successor {
-        Successor::Ended(_) => observe_work(stage, calibration).await?,
+        Successor::Ended(_) | Successor::Held(..) => observe_work(stage).await?,
         _ => None,
     };
 
     let resumed_at = Instant::now();
+    first.set_goal(Goal {
+        quiet_after: held,
+        awaits_check: false,
+    });
     message.deliver();
     first.resume();
-    let first = first.finish().await?;
-    let (second, second_at_resumption) = finish_second_copy(stage, successor).await?;
+    let ends = finish_both(stage, calibration, first, successor).await?;
 
-    if let (Second::Blocked(number), Lock::Expires) = (second_at_resumption, lock)
-        && second.traffic.waited_for(number)
+    if let (Second::Blocked(number), Scenario::Takeover) = (ends.second_at_resumption, scenario)
+        && ends.second.traffic.waited_for(number)
     {
         stage.endless_waits.insert(number);
     }
 
-    let data = stage.observe().await?;
+    let (second_resumed_at, data_in_overlap) = ends.overlap.unzip();
     Ok(Some(Trial {
-        point,
         held,
-        began_at,
         suspended_at,
         expired_at,
         resumed_at,
-        checked_at: Instant::now(),
-        first,
-        second,
-        second_at_resumption,
+        second_resumed_at,
+        first: ends.first,
+        second: ends.second,
+        second_at_resumption: ends.second_at_resumption,
         data_at_stall,
         data_at_resumption,
-        data,
+        data_in_overlap: data_in_overlap.flatten(),
+        data: stage.observe().await?,
+        broken_invariant: stage.broken_invariant().await?,
+        checked_at: Instant::now(),
     }))
 }
 
-/// Runs the first copy until it is suspended at the point. Also returns when it started.
-async fn stall_first_copy(
+/// Frees the lock after a trial, and runs the worker once more. Returns whether the check then passes.
+pub(super) async fn third_copy_does_the_work(
     stage: &mut Stage<'_>,
     calibration: &Calibration,
-    point: usize,
-) -> Result<Option<(WorkerCopy, HeldMessage, Instant)>, Inconclusive> {
-    for aim in calibration.landmarks.aims(point) {
+) -> Result<bool, Inconclusive> {
+    if stage.plan.setup.expire.is_empty() && !stage.grants_the_lock() {
+        tokio::time::sleep(stage.plan.setup.lease_duration).await;
+    }
+    stage.free_lock().await?;
+
+    let mut copy = stage
+        .start_copy(Job::Worker, Aim::NOTHING, stage.until_done())
+        .await?;
+    copy.advance(calibration.duration * 2 + stage.plan.patience, |_| false)
+        .await?;
+    stage.stop(copy).await?;
+    Ok(stage.observe().await?.is_passed_check())
+}
+
+/// Runs the first copy until it is suspended.
+async fn stall_first_copy<'a>(
+    stage: &mut Stage<'a>,
+    aims: &[Aim],
+) -> Result<Option<(WorkerCopy<'a>, HeldMessage)>, Inconclusive> {
+    for aim in aims {
         stage.reset().await?;
-        let mut copy = stage.start_copy(aim).await?;
-        let began_at = Instant::now();
-        if let Some(message) = copy.suspend_at_next_message().await? {
-            return Ok(Some((copy, message, began_at)));
+        let mut copy = stage
+            .start_copy(Job::Worker, aim.clone(), stage.until_done())
+            .await?;
+        if let Some(message) = copy.next_held().await? {
+            return Ok(Some((copy, message)));
         }
-        copy.finish().await?;
+        stage.stop(copy).await?;
     }
     Ok(None)
 }
 
-/// Ends the first copy's ownership. Returns `--expire` if it is still running, as it is when the suspended copy has
-/// locked the lock's own row.
-async fn expire(stage: &Stage<'_>) -> Result<Option<ShellCommand>, Inconclusive> {
-    let setup = &stage.plan.setup;
-    let Some(mut command) = setup.start_expire()? else {
-        if !stage.grants_the_lock() {
-            tokio::time::sleep(setup.lease_duration).await;
-        }
-        return Ok(None);
+/// Looks at the data while a copy is suspended, if the data test can show that work was done.
+async fn observe_work(stage: &Stage<'_>) -> Result<Option<Observation>, Inconclusive> {
+    match stage.plan.data_test {
+        DataTest::Invariant(_) => Ok(None),
+        _ => stage.try_observe().await,
+    }
+}
+
+/// Runs the second copy until it ends, is held, or seems to wait for the first.
+async fn run_second_copy<'a>(
+    stage: &mut Stage<'a>,
+    calibration: &Calibration,
+    scenario: &Scenario,
+    data: Option<&Observation>,
+) -> Result<Successor<'a>, Inconclusive> {
+    let (aim, patience) = match scenario {
+        Scenario::Takeover => (Aim::NOTHING, stage.plan.patience),
+        Scenario::Overlap(aim) => (aim.clone(), stage.plan.patience),
+        // A copy that waits for the lock would get it when it expires by itself.
+        Scenario::LockIsKept => (Aim::NOTHING, SHORT_PATIENCE),
     };
 
-    match command.process.exit_within(stage.expire_limit()).await? {
-        Some(status) => command.require_success(status).map(|()| None),
-        None => Ok(Some(command)),
+    // If the check fails now, it passes only after the write, so the pauses before that do not count.
+    let mut goal = stage.until_done();
+    if stage.plan.setup.successor.is_none()
+        && data.is_some_and(|data| data.failed_check().is_some())
+    {
+        goal.quiet_after = calibration.writes.first().copied().unwrap_or_default();
     }
+
+    let mut copy = stage.start_copy(Job::Successor, aim, goal).await?;
+    let step = copy
+        .advance(calibration.duration * 2 + patience, |number| {
+            stage.endless_waits.contains(&number)
+        })
+        .await?;
+
+    Ok(match (step, copy.blocked_message()) {
+        (Step::Held(message), _) => Successor::Held(copy, message),
+        (Step::Unfinished, Some(number)) => Successor::Unfinished(copy, Second::Blocked(number)),
+        (Step::Unfinished, None) if !copy.is_daemon() => {
+            Successor::Unfinished(copy, Second::Running)
+        }
+        (Step::Done | Step::Unfinished, _) => Successor::Ended(stage.stop(copy).await?),
+    })
 }
 
-/// Looks at the data while the first copy is suspended, if the data test can show that work was done.
-async fn observe_work(
-    stage: &Stage<'_>,
-    calibration: &Calibration,
-) -> Result<Option<Observation>, Inconclusive> {
-    if calibration.shows_work {
-        stage.try_observe().await
-    } else {
-        Ok(None)
-    }
-}
-
-/// Runs the second copy until it ends, or seems to wait for the first.
-async fn run_second_copy(
+/// Lets the resumed first copy run to its end, and then the second.
+async fn finish_both(
     stage: &mut Stage<'_>,
     calibration: &Calibration,
-    patience: Duration,
-) -> Result<Successor, Inconclusive> {
-    let mut copy = stage.start_copy(Aim::NOTHING).await?;
-    let deadline = Instant::now() + calibration.duration * 2 + patience;
-
-    while copy.process.exit_within(POLL_INTERVAL).await?.is_none() {
-        let blocked = copy.blocked_message();
-        if Instant::now() >= deadline
-            || blocked.is_some_and(|number| stage.endless_waits.contains(&number))
-        {
-            return Ok(Successor::Unfinished(
-                copy,
-                blocked.map_or(Second::Running, Second::Blocked),
-            ));
+    first: WorkerCopy<'_>,
+    successor: Successor<'_>,
+) -> Result<Ends, Inconclusive> {
+    let (first, second, second_at_resumption) = match successor {
+        Successor::Held(second, message) => {
+            return finish_overlap(stage, calibration, first, second, message).await;
         }
-    }
-    Ok(Successor::Ended(copy.finish().await?))
+        Successor::Ended(second) => (stage.finish(first).await?, second, Second::Ended),
+        Successor::Unfinished(mut second, at_resumption) => {
+            let first = stage.finish(first).await?;
+            second.set_goal(Goal::default());
+            second.restart_clock();
+            (first, stage.finish(second).await?, at_resumption)
+        }
+        Successor::NotStarted(commands) => {
+            let first = stage.finish(first).await?;
+            stage.complete(commands).await?;
+            let second = stage
+                .start_copy(Job::Successor, Aim::NOTHING, stage.until_done())
+                .await?;
+            (first, stage.finish(second).await?, Second::NotStarted)
+        }
+    };
+
+    Ok(Ends {
+        first,
+        second,
+        second_at_resumption,
+        overlap: None,
+    })
 }
 
-/// Runs a second copy that never exits for `--work`, or longer if it waits for an answer. An idle worker's long
-/// poll looks like such a wait, so a copy that has changed the data is taken to be done.
-async fn run_second_copy_for_a_while(
+/// The second copy goes on once the first is done, or waits for it.
+async fn finish_overlap(
     stage: &mut Stage<'_>,
-    data_at_stall: Option<&Observation>,
-    patience: Duration,
-) -> Result<Successor, Inconclusive> {
-    let mut copy = stage.start_copy(Aim::NOTHING).await?;
-    copy.process.exit_within(copy.time_left()).await?;
+    calibration: &Calibration,
+    mut first: WorkerCopy<'_>,
+    mut second: WorkerCopy<'_>,
+    message: HeldMessage,
+) -> Result<Ends, Inconclusive> {
+    first
+        .advance(calibration.duration * 2 + SHORT_PATIENCE, |_| true)
+        .await?;
+    let data = observe_work(stage).await?;
 
-    if let Some(number) = copy.blocked_message() {
-        let data = stage.try_observe().await?;
-        let has_worked = data
-            .zip(data_at_stall)
-            .is_some_and(|(now, before)| !now.equals(before));
-        if !has_worked {
-            if !copy
-                .relay
-                .until(patience, |traffic| traffic.is_answered(number))
-                .await
-            {
-                return Ok(Successor::Unfinished(copy, Second::Blocked(number)));
-            }
-            copy.restart_clock();
-        }
-    }
+    let (held, resumed_at) = (message.number, Instant::now());
+    second.set_goal(Goal {
+        quiet_after: held,
+        awaits_check: false,
+    });
+    message.deliver();
+    second.resume();
+    let second = stage.finish(second).await?;
 
-    Ok(Successor::Ended(copy.finish().await?))
-}
-
-/// Lets the second copy run to its end after the first has ended. Also returns its state at the resumption.
-async fn finish_second_copy(
-    stage: &mut Stage<'_>,
-    successor: Successor,
-) -> Result<(Run, Second), Inconclusive> {
-    match successor {
-        Successor::Ended(run) => Ok((run, Second::Ended)),
-        Successor::Unfinished(mut copy, at_resumption) => {
-            copy.restart_clock();
-            Ok((copy.finish().await?, at_resumption))
-        }
-        Successor::BehindExpire(mut command) => {
-            command.succeed(stage.plan.setup.timeout).await?;
-            let copy = stage.start_copy(Aim::NOTHING).await?;
-            Ok((copy.finish().await?, Second::NotStarted))
-        }
-    }
+    Ok(Ends {
+        first: stage.finish(first).await?,
+        second,
+        second_at_resumption: Second::Held(held),
+        overlap: Some((resumed_at, data)),
+    })
 }

@@ -70,7 +70,14 @@ mod extended {
 
         for (is_fenced, outcome) in [(true, "Passed"), (false, "Failed")] {
             let output = Command::new(fencedlock_testkit::program())
-                .args(["drill", "--via", "DATABASE_URL", "-o", "json"])
+                .args([
+                    "drill",
+                    "--via",
+                    "DATABASE_URL",
+                    "--fixed-input",
+                    "-o",
+                    "json",
+                ])
                 .args([
                     "--reset",
                     r#"psql -X "$DATABASE_URL" -c 'delete from invoices'"#,

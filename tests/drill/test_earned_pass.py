@@ -1,0 +1,113 @@
+"""Each condition of a pass: a defective job that would pass without it, and its correct twin."""
+
+import pytest
+from rig import Shop, outcome
+
+
+def test_a_stale_overwrite_shows_only_with_changed_input(shop: Shop) -> None:
+    totals = {"reset": shop.redis("mset :orders 2 :total 0"), "check": shop.equal(":total", ":orders")}
+    change = {"fixed_input": None, "change": shop.redis("incr :orders")}
+
+    assert outcome(shop.drill("recount", **totals, fixed_input=None)) == "InputUnchanged"
+    assert outcome(shop.drill("recount", **totals, **change)) == "Failed"
+    assert outcome(shop.drill("recount", **totals, fixed_input=None, change="true")) == "InputUnchanged"
+
+    result = shop.run("recount_fenced", **totals, **change, output=None)
+    assert result.returncode == 0 and "with changed input" in result.stdout and "EfficiencyOnly" not in result.stdout
+
+
+def test_damage_is_reported_without_a_statement_about_the_input(shop: Shop) -> None:
+    assert outcome(shop.drill("pay", fixed_input=None)) == "Failed"
+
+
+def test_a_check_has_to_fail_before_the_work(shop: Shop) -> None:
+    at_most_once = f'test "0$({shop.redis("get :payments")})" -le 1'
+
+    for check in ["true", shop.redis("get :payments"), at_most_once]:
+        assert outcome(shop.drill("pay", check=check)) == "CheckCannotFail"
+    assert outcome(shop.drill("pay", check=None, invariant=at_most_once)) == "Failed"
+    assert outcome(shop.drill("pay_fenced", check=None, invariant=at_most_once)) == "Passed"
+
+
+@pytest.mark.parametrize(("job", "expected"), [("claim", "Failed"), ("claim_fenced", "Passed")])
+def test_a_claim_that_keeps_the_successor_out_is_neither_a_pass_nor_damage(job: str, expected: str, shop: Shop) -> None:
+    assert outcome(shop.drill(job)) == "NoTakeover"
+    assert outcome(shop.drill(job, expire=shop.redis("del :lock :claim"))) == expected
+
+
+def test_only_an_invariant_tells_lost_work_from_pending_work(shop: Shop) -> None:
+    reset = f"{shop.redis('del :payments')} && {shop.redis('set :queue 1')}"
+    queued_or_paid = f'test "$({shop.redis("exists :queue :payments")})" = 1'
+
+    assert outcome(shop.drill("dequeue", reset=reset)) == "WorkUndone"
+    assert outcome(shop.drill("dequeue", reset=reset, invariant=queued_or_paid)) == "Failed"
+
+
+def test_a_reset_that_drifts_is_no_damage(shop: Shop) -> None:
+    """After the calibration, a payment is left over."""
+    drifting = f'{shop.redis("del :payments")} && if [ "$({shop.redis("incr :resets")})" -gt 4 ]; then {shop.redis("set :payments 2")}; fi'
+    report = shop.drill("pay_fenced", reset=drifting)
+
+    assert outcome(report) == "WorkNotReset" and "no longer leaves the right data" in report["inconclusive"]["message"]
+
+
+@pytest.mark.parametrize("test", ["check", "state"])
+def test_an_epoch_that_is_activated_late_shows_when_the_copies_overlap(test: str, shop: Shop) -> None:
+    options = {"check": None, "state": shop.redis("get :payments")} if test == "state" else {}
+
+    failure = shop.drill("highest_epoch", **options)["failure"]
+    assert [event["actor"] for event in failure["timeline"] if event["what"].startswith("is resumed")] == ["First", "Second"]
+    assert "Activate it first" in failure["remedies"][2]
+
+    report = shop.drill("highest_epoch_fenced", **options)
+    assert outcome(report) == "Passed" and any(point["overlapped"] for point in report["points"])
+
+
+def test_writes_are_tried_first_and_a_failure_ends_the_drill(shop: Shop) -> None:
+    report = shop.drill("batch")
+    assert [point["point"] for point in report["points"]] == [report["failure"]["point"]] == [103]
+
+
+def test_a_sample_passes_only_on_request(shop: Shop) -> None:
+    report = shop.drill("batch_fenced", time_limit="1ms")
+    assert outcome(report) == "MessagesUntried" and "--sample" in report["inconclusive"]["message"]
+
+    def sample(**options: str) -> list[int]:
+        report = shop.drill("batch_fenced", sample="9", **options)
+        assert outcome(report) == "Passed" and report["isSample"]
+        return [point["point"] for point in report["points"]]
+
+    assert sample() == sample() != sample(seed="8")
+
+
+@pytest.mark.parametrize(("job", "expected"), [("later", "Failed"), ("later_fenced", "Passed")])
+def test_a_message_that_only_later_runs_send_is_tried(job: str, expected: str, shop: Shop) -> None:
+    options = {"reset": shop.redis("del :payments :bonus"), "invariant": f'test "0$({shop.redis("get :bonus")})" -le 1'}
+    report = shop.drill(job, **options)
+
+    assert outcome(report) == expected
+    assert report["points"][-1]["point"] > report["messages"]
+
+
+@pytest.mark.parametrize("test", ["check", "invariant"])
+def test_a_worker_behind_a_sentinel_goes_around_the_relay(test: str, shop: Shop, lock_url: str) -> None:
+    """Like a Sentinel, another server tells the worker its address."""
+    shop.locks.call("set", f"{shop.job}:primary", shop.environment["STORE_URL"])
+    shop.environment["SENTINEL_URL"] = lock_url
+    options = {"check": None, "invariant": f'test "0$({shop.redis("get :payments")})" -le 1'} if test == "invariant" else {}
+
+    # If its short connection escapes the watch, the drill still finds that no lock is held at its messages.
+    assert outcome(shop.drill("pay", via="SENTINEL_URL", **options)) in ("RelayBypassed", "NoTakeover")
+
+
+@pytest.mark.parametrize(("job", "expected"), [("recount", "Failed"), ("recount_fenced", "Passed")])
+def test_a_job_is_stalled_against_another_that_takes_its_lock(job: str, expected: str, shop: Shop) -> None:
+    options = {"reset": shop.redis("mset :orders 2 :total 2"), "check": None, "invariant": shop.equal(":total", ":orders")}
+
+    assert outcome(shop.drill(job, **options)) == "Passed"
+    assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("order")))) == expected
+
+
+@pytest.mark.parametrize(("job", "expected"), [("pay", "Failed"), ("pay_fenced", "Passed")])
+def test_a_daemon_needs_no_time_for_its_work(job: str, expected: str, shop: Shop) -> None:
+    assert outcome(shop.drill([*shop.worker(job), "--serve"], timeout="4s")) == expected
