@@ -413,13 +413,16 @@ mod extended {
             )
         };
 
-        for (name, expected) in [("generateName", 1), ("name", 0)] {
+        for (name, sample, expected) in [
+            ("generateName", "--sample=99", 1),
+            ("name", "--sample=1", 0),
+        ] {
             let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
                 .args([
                     "drill",
                     "--via=KUBECONFIG",
                     "--fixed-input",
-                    "--sample=1",
+                    sample,
                     &format!("--expire=@lease:{namespace}/leader"),
                 ])
                 .args([

@@ -4,6 +4,7 @@ Each defective job has a correct twin, whose name ends with `_fenced`.
 """
 
 import os
+import random
 import sys
 import time
 
@@ -58,6 +59,30 @@ def claim(payment: object = pay) -> None:
 
 def claim_fenced() -> None:
     claim(pay_fenced)
+
+
+def claim_unless_paid() -> None:
+    if not number(PAYMENTS):
+        claim()
+
+
+def two_claims_fenced() -> None:
+    """A successor skips the claimed item, and does the other one."""
+    for item in [1, 2]:
+        if not number(f"{JOB}:paid:{item}") and redis.call("set", f"{CLAIM}:{item}", OWNER, "nx", "ex", 600):
+            as_owner("incr", f"{JOB}:paid:{item}")
+
+
+def random_names_fenced() -> None:
+    for _ in range(100):
+        redis.call("hset", f"{JOB}:rows", "".join(random.choices("ghijklmnop", k=12)), 1)
+    pay_fenced()
+
+
+def copy_elsewhere() -> None:
+    """Writes to another server directly, and then records that it is done."""
+    stores.Redis(os.environ["LOCK_URL"]).call("set", TOTAL, number(ORDERS))
+    as_owner("set", PAYMENTS, 1)
 
 
 def dequeue() -> None:

@@ -54,6 +54,14 @@ def test_redis_deletes_an_earlier_lock_only_with_consent(own_shop: Shop) -> None
     assert [own_shop.store.call("exists", key) for key in [f"{own_shop.job}:lock", "session:earlier"]] == ["0", "1"]
 
 
+def test_redis_keeps_an_earlier_key_to_which_the_worker_gives_a_lifetime(own_shop: Shop) -> None:
+    own_shop.store.call("set", "customer", 1)
+    worker = ["sh", "-c", 'redis-cli -u "$STORE_URL" expire customer 3600 && "$@"', "sh", *own_shop.worker("pay")]
+
+    assert outcome(own_shop.drill(worker, expire="@redis")) == "Failed"
+    assert own_shop.store.call("get", "customer") == "1"
+
+
 def test_a_snapshot_of_redis_needs_consent_and_is_put_back(own_shop: Shop) -> None:
     store = own_shop.store
     store.call("set", "kept", "value")
@@ -61,6 +69,10 @@ def test_a_snapshot_of_redis_needs_consent_and_is_put_back(own_shop: Shop) -> No
     assert outcome(own_shop.drill("pay", reset="@snapshot")) == "NotStarted"
     assert outcome(own_shop.drill("pay", "--yes", reset="@snapshot")) == "Failed"
     assert outcome(own_shop.drill("pay_fenced", "--yes", reset="@snapshot")) == "Passed"
+
+    # The server closes every connection, as it does with idle ones.
+    own_shop.drill(["sh", "-c", 'redis-cli -u "$STORE_URL" set kept other; redis-cli -u "$STORE_URL" client kill type normal'], "--yes", reset="@snapshot")
+    store = stores.Redis(own_shop.environment["STORE_URL"])
     assert (store.call("dbsize"), store.call("get", "kept"), store.call("ttl", "kept")) == ("1", "value", "-1")
 
 
@@ -81,6 +93,10 @@ def test_a_snapshot_of_postgres_undoes_migrations_and_keeps_the_original(postgre
     with postgres_server.connect(database):
         assert "other users" in rig.drill(worker, "--yes", **options)["inconclusive"]["output"]
     assert outcome(rig.drill(worker, "--yes", **options)) == "Failed"
+
+    # Somebody gives the original its name back while the drill runs.
+    undo = f"psql -X '{postgres_server.url('postgres', 'postgres')}' -c 'drop database {database}' -c 'alter database {database}_before_drill rename to {database}'"
+    assert "dropped nothing" in str(rig.drill(["false"], "--yes", **options | {"expire": undo}))
 
     assert identity() == before
     with postgres_server.connect(database) as shop:

@@ -6,6 +6,7 @@ import pty
 import signal
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from rig import WORKER, Rig, Shop, outcome
@@ -71,6 +72,13 @@ def test_no_child_outlives_the_drill(shop: Shop) -> None:
         return [row for row in table.splitlines() if shop.job in row and row[0] != "Z"]
 
     eventually("the children to be gone", lambda: not processes())
+
+
+def test_a_process_that_the_drill_has_inherited_outlives_it(shop: Shop, tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    subprocess.run(["bash", "-c", f'exec "$@" > >(cat > {log})', "bash", *shop.command("pay")], env=shop.environment, timeout=600)
+
+    eventually("the report", lambda: '"outcome": "Failed"' in log.read_text())
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])

@@ -35,6 +35,34 @@ def test_a_claim_that_keeps_the_successor_out_is_neither_a_pass_nor_damage(job: 
     assert outcome(shop.drill(job, expire=shop.redis("del :lock :claim"))) == expected
 
 
+def test_a_successor_that_only_looks_has_not_taken_over(shop: Shop) -> None:
+    at_most_once = {"check": None, "invariant": f'test "0$({shop.redis("get :payments")})" -le 1'}
+
+    for options in [{"successor": " ".join(shop.worker("claim_unless_paid"))}, at_most_once]:
+        assert outcome(shop.drill("claim_unless_paid", **options)) == "NoTakeover"
+
+
+def test_one_pending_item_of_two_is_no_damage(shop: Shop) -> None:
+    options = {"reset": shop.redis("del :paid:1 :paid:2 :claim:1 :claim:2"), "check": f'test "$({shop.redis("mget :paid:1 :paid:2")} | xargs)" = "1 1"'}
+
+    assert outcome(shop.drill("two_claims_fenced", **options)) == "WorkUndone"
+    assert outcome(shop.drill("two_claims_fenced", **options, expire=shop.redis("del :lock :claim:1 :claim:2"))) == "Passed"
+
+
+def test_a_check_must_not_read_a_server_that_the_worker_reaches_directly(shop: Shop, lock_url: str) -> None:
+    check = f'{shop.defaults()["check"]} && test -n "$(redis-cli -u {lock_url} get {shop.job}:total)"'
+    worker = ["bash", "-c", f'exec 3<>/dev/tcp/{lock_url.removeprefix("redis://").replace(":", "/")}; "$@"', "bash", *shop.worker("copy_elsewhere")]
+
+    assert outcome(shop.drill(worker, check=check)) == "RelayBypassed"
+    assert outcome(shop.drill("copy_elsewhere", "--via", "LOCK_URL", check=check)) == "Passed"
+
+
+@pytest.mark.slow
+def test_random_words_are_no_further_messages(shop: Shop) -> None:
+    report = shop.drill("random_names_fenced")
+    assert outcome(report) == "Passed" and len(report["points"]) == report["messages"]
+
+
 def test_only_an_invariant_tells_lost_work_from_pending_work(shop: Shop) -> None:
     reset = f"{shop.redis('del :payments')} && {shop.redis('set :queue 1')}"
     queued_or_paid = f'test "$({shop.redis("exists :queue :payments")})" = 1'
@@ -73,6 +101,7 @@ def test_a_sample_passes_only_on_request(shop: Shop) -> None:
     assert outcome(report) == "MessagesUntried" and "--sample" in report["inconclusive"]["message"]
 
     def sample(**options: str) -> list[int]:
+        shop.environment["ROWS"] = "20"
         report = shop.drill("batch_fenced", sample="9", **options)
         assert outcome(report) == "Passed" and report["isSample"]
         return [point["point"] for point in report["points"]]
@@ -110,4 +139,4 @@ def test_a_job_is_stalled_against_another_that_takes_its_lock(job: str, expected
 
 @pytest.mark.parametrize(("job", "expected"), [("pay", "Failed"), ("pay_fenced", "Passed")])
 def test_a_daemon_needs_no_time_for_its_work(job: str, expected: str, shop: Shop) -> None:
-    assert outcome(shop.drill([*shop.worker(job), "--serve"], timeout="4s")) == expected
+    assert outcome(shop.drill([*shop.worker(job), "--serve"], timeout="3s", patience="3s")) == expected

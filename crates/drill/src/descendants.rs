@@ -67,23 +67,30 @@ impl Family {
     }
 }
 
-/// While this exists, orphans become children of this process. Dropping it kills every descendant.
-pub(crate) struct Orphanage(());
+/// While this exists, orphans become children of this process. Dropping it kills every process that was started meanwhile.
+pub(crate) struct Orphanage {
+    /// The process groups of what this process has inherited, as from `tee log &` before it. All that it starts has a group of its own.
+    spared: Vec<i32>,
+}
 
 impl Orphanage {
     pub(crate) fn open() -> std::io::Result<Self> {
         #[cfg(target_os = "linux")]
         rustix::process::set_child_subreaper(Some(getpid()))?;
-        Ok(Self(()))
+
+        let own = own_pid();
+        let inherited = with_descendants(|entry| entry.pid == own);
+        Ok(Self {
+            spared: inherited.iter().map(|entry| entry.group).collect(),
+        })
     }
 }
 
 impl Drop for Orphanage {
     fn drop(&mut self) {
         let own = own_pid();
-        send_to_all(Signal::KILL, || {
-            with_descendants(|entry| entry.parent == own)
-        });
+        let is_started = |entry: &Entry| entry.parent == own && !self.spared.contains(&entry.group);
+        send_to_all(Signal::KILL, || with_descendants(is_started));
     }
 }
 

@@ -30,18 +30,19 @@ impl Store {
         }
     }
 
-    async fn entries(&mut self) -> Result<BTreeSet<Vec<u8>>, Inconclusive> {
+    /// The entries that can expire, or all.
+    async fn entries(&self, only_expiring: bool) -> Result<BTreeSet<Vec<u8>>, Inconclusive> {
         let form = self.form();
         match self {
             Self::Redis(redis) => redis
-                .expiring_keys()
+                .keys(only_expiring)
                 .await
                 .map_err(|error| failure(form, error)),
             Self::Etcd(etcd) => etcd.leases().await.map_err(|error| failure(form, error)),
         }
     }
 
-    async fn delete(&mut self, entry: &[u8]) -> Result<(), Inconclusive> {
+    async fn delete(&self, entry: &[u8]) -> Result<(), Inconclusive> {
         let form = self.form();
         match self {
             Self::Redis(redis) => redis
@@ -103,15 +104,13 @@ impl<'a> Expiries<'a> {
     /// Connects to the stores, and notes what they hold before the worker has run.
     pub(crate) async fn connect(&mut self, routes: &[Route]) -> Result<(), Inconclusive> {
         for form in self.forms {
-            let mut store = match (
+            let store = match (
                 form,
                 form.store(routes)
                     .map_err(|error| failure("--expire", error))?,
             ) {
                 (Expiry::Redis(_), Some(route)) => Store::Redis(
-                    Redis::connect(route)
-                        .await
-                        .map_err(|error| failure("--expire @redis", error))?,
+                    Redis::new(route).map_err(|error| failure("--expire @redis", error))?,
                 ),
                 (Expiry::Etcd(_), Some(route)) => Store::Etcd(
                     Etcd::connect(route).map_err(|error| failure("--expire @etcd", error))?,
@@ -119,7 +118,7 @@ impl<'a> Expiries<'a> {
                 _ => continue,
             };
 
-            let entries = store.entries().await?;
+            let entries = store.entries(false).await?;
             self.stores.push((store, entries));
         }
         Ok(())
@@ -149,7 +148,7 @@ impl<'a> Expiries<'a> {
         }
 
         for (store, earlier) in &mut self.stores {
-            for entry in store.entries().await? {
+            for entry in store.entries(true).await? {
                 let may_delete = match (!earlier.contains(&entry), store.is_named(&entry, &sent)) {
                     (true, true) => true,
                     (false, false) => false,

@@ -1,7 +1,7 @@
-//! Lets the worker use copies of a PostgreSQL database. The original only gets another name meanwhile, so no failure can lose it.
+//! Lets the worker use copies of a PostgreSQL database. The original only gets another name meanwhile, and is never dropped.
 
 use postgres_protocol::escape::escape_identifier;
-use tokio_postgres::{Client, Config, NoTls};
+use tokio_postgres::{Client, Config, NoTls, types::Oid};
 
 use crate::relay::Route;
 
@@ -15,17 +15,22 @@ pub(super) enum PostgresError {
     Server(#[from] tokio_postgres::Error),
     #[error("the URL must name a database other than postgres and template1, with at most {} characters", MAX_NAME_BYTES - SAVED_SUFFIX.len())]
     Name,
-    #[error(
-        "an earlier drill was killed. To get the database back, run: DROP DATABASE IF EXISTS {name}; ALTER DATABASE {saved} RENAME TO {name}"
-    )]
-    Leftover { name: String, saved: String },
+    #[error("another drill is using this database: wait for it")]
+    InUse,
+    #[error("an earlier drill was killed. {0}")]
+    Leftover(String),
+    #[error("somebody has renamed the original database, so the drill dropped nothing")]
+    Moved,
 }
 
-/// A database that is set aside. The names are quoted.
+/// A database that is set aside.
 pub(super) struct SavedDatabase {
-    client: Client,
+    config: Config,
+    /// The session whose advisory lock keeps other drills away.
+    _claim: Client,
     name: String,
     saved: String,
+    id: Oid,
     owner: String,
 }
 
@@ -50,38 +55,36 @@ impl SavedDatabase {
             .to_owned();
         let saved = format!("{name}{SAVED_SUFFIX}");
 
-        let (client, connection) = config.dbname("postgres").connect(NoTls).await?;
-        tokio::spawn(connection);
-
-        let owner_of = "select pg_get_userbyid(datdba)::text from pg_database where datname = $1";
-        let [quoted, quoted_saved] = [&name, &saved].map(|name| escape_identifier(name));
-        if client.query_opt(owner_of, &[&saved]).await?.is_some() {
-            return Err(PostgresError::Leftover {
-                name: quoted,
-                saved: quoted_saved,
-            });
+        let client = connect(config.dbname("postgres")).await?;
+        if !client
+            .query_one(
+                "select pg_try_advisory_lock(hashtextextended($1, 0))",
+                &[&saved],
+            )
+            .await?
+            .get::<_, bool>(0)
+        {
+            return Err(PostgresError::InUse);
+        }
+        if find(&client, &saved).await?.is_some() {
+            return Err(PostgresError::Leftover(how_to_put_back(&name, &saved)));
         }
 
-        let owner: String = client
-            .query_opt(owner_of, &[&name])
-            .await?
-            .ok_or(PostgresError::Name)?
-            .get(0);
-        client
-            .batch_execute(&format!("alter database {quoted} rename to {quoted_saved}"))
-            .await?;
+        let (id, owner) = find(&client, &name).await?.ok_or(PostgresError::Name)?;
+        client.batch_execute(&rename(&name, &saved)).await?;
         Ok(Self {
-            owner: escape_identifier(&owner),
-            client,
-            name: quoted,
-            saved: quoted_saved,
+            config,
+            _claim: client,
+            name,
+            saved,
+            id,
+            owner,
         })
     }
 
     pub(super) async fn copy_anew(&self) -> Result<(), PostgresError> {
-        let Self {
-            name, saved, owner, ..
-        } = self;
+        let [name, saved, owner] =
+            [&self.name, &self.saved, &self.owner].map(|name| escape_identifier(name));
         self.replace_copy(&format!(
             "create database {name} template {saved} owner {owner}"
         ))
@@ -89,16 +92,60 @@ impl SavedDatabase {
     }
 
     pub(super) async fn put_back(&self) -> Result<(), PostgresError> {
-        self.replace_copy(&format!(
-            "alter database {} rename to {}",
-            self.saved, self.name
-        ))
-        .await
+        self.replace_copy(&rename(&self.saved, &self.name)).await
     }
 
-    async fn replace_copy(&self, statement: &str) -> Result<(), PostgresError> {
-        let drop_copy = format!("drop database if exists {} with (force)", self.name);
-        self.client.batch_execute(&drop_copy).await?;
-        Ok(self.client.batch_execute(statement).await?)
+    pub(super) fn how_to_put_back(&self) -> String {
+        how_to_put_back(&self.name, &self.saved)
     }
+
+    /// It connects each time, because a server may close an idle session.
+    async fn replace_copy(&self, statement: &str) -> Result<(), PostgresError> {
+        let client = connect(&self.config).await?;
+        if find(&client, &self.saved)
+            .await?
+            .is_none_or(|(id, _)| id != self.id)
+        {
+            return Err(PostgresError::Moved);
+        }
+
+        client
+            .batch_execute(&format!(
+                "drop database if exists {} with (force)",
+                escape_identifier(&self.name)
+            ))
+            .await?;
+        Ok(client.batch_execute(statement).await?)
+    }
+}
+
+async fn connect(config: &Config) -> Result<Client, PostgresError> {
+    let (client, connection) = config.connect(NoTls).await?;
+    tokio::spawn(connection);
+    Ok(client)
+}
+
+/// A database's ID and owner.
+async fn find(client: &Client, name: &str) -> Result<Option<(Oid, String)>, PostgresError> {
+    let query = "select oid, pg_get_userbyid(datdba)::text from pg_database where datname = $1";
+    Ok(client
+        .query_opt(query, &[&name])
+        .await?
+        .map(|row| (row.get(0), row.get(1))))
+}
+
+fn rename(from: &str, to: &str) -> String {
+    format!(
+        "alter database {} rename to {}",
+        escape_identifier(from),
+        escape_identifier(to)
+    )
+}
+
+fn how_to_put_back(name: &str, saved: &str) -> String {
+    format!(
+        "If the database {saved} exists, it is the original. Then run: drop database if exists {}; {}",
+        escape_identifier(name),
+        rename(saved, name)
+    )
 }

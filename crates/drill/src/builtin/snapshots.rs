@@ -48,9 +48,7 @@ impl Snapshots {
 
         for route in databases {
             if route.has_scheme(&REDIS_SCHEMES) {
-                let mut redis = Redis::connect(route)
-                    .await
-                    .map_err(|error| failure(FORM, error))?;
+                let redis = Redis::new(route).map_err(|error| failure(FORM, error))?;
                 let saved = redis.save().await.map_err(|error| failure(FORM, error))?;
                 self.redis.push((redis, saved));
             } else {
@@ -64,14 +62,14 @@ impl Snapshots {
         Ok(())
     }
 
-    pub(crate) async fn restore(&mut self) -> Result<(), Inconclusive> {
+    pub(crate) async fn restore(&self) -> Result<(), Inconclusive> {
         for database in &self.postgres {
             database
                 .copy_anew()
                 .await
                 .map_err(|error| failure(FORM, error))?;
         }
-        for (redis, saved) in &mut self.redis {
+        for (redis, saved) in &self.redis {
             redis
                 .restore(saved)
                 .await
@@ -80,19 +78,34 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Leaves every database as it was found, as far as possible. Returns the first failure.
-    pub(crate) async fn put_back(&mut self) -> Result<(), Inconclusive> {
-        let mut result = Ok(());
+    /// Leaves every database as it was found. Returns those for which that has failed.
+    pub(crate) async fn put_back(&self) -> Vec<Inconclusive> {
+        let mut failures = Vec::new();
+        let mut report = |message, error: String| {
+            failures.push(Inconclusive::new(Reason::CommandFailed, message).with_output(error));
+        };
 
-        for database in std::mem::take(&mut self.postgres) {
-            let form = "giving the database its name back, without _before_drill,";
-            result = result.and(
-                database
-                    .put_back()
-                    .await
-                    .map_err(|error| failure(form, error)),
-            );
+        for database in &self.postgres {
+            if let Err(error) = database.put_back().await {
+                report(
+                    format!(
+                        "{FORM} could not put the original database back. {}",
+                        database.how_to_put_back()
+                    ),
+                    error.to_string(),
+                );
+            }
         }
-        result.and(self.restore().await)
+        for (redis, saved) in &self.redis {
+            if let Err(error) = redis.restore(saved).await {
+                report(
+                    format!(
+                        "{FORM} could not restore Redis, which may keep what the drill has written"
+                    ),
+                    error.to_string(),
+                );
+            }
+        }
+        failures
     }
 }

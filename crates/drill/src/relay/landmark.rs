@@ -74,8 +74,10 @@ pub(crate) enum Aim {
         landmark: Landmark,
         distance: usize,
     },
-    /// The first message that has one of these fingerprints.
-    Fingerprints(BTreeSet<u16>),
+    /// The first message that has one of these keys.
+    Keys(BTreeSet<u64>),
+    /// The first message that has this fingerprint.
+    Fingerprint(u16),
 }
 
 impl Aim {
@@ -109,6 +111,14 @@ impl Aim {
         })
     }
 
+    /// The number of the message that it holds in a run.
+    pub(crate) fn number_in(mut self, run: &[Marks]) -> Option<usize> {
+        (1..)
+            .zip(run)
+            .find(|(number, marks)| self.hits(*number, **marks))
+            .map(|(number, _)| number)
+    }
+
     /// Whether to hold this message. Call it for each message in order.
     pub(super) fn hits(&mut self, number: usize, marks: Marks) -> bool {
         if let Self::After { landmark, distance } = self
@@ -119,7 +129,12 @@ impl Aim {
                 *self = Self::Numbers([number + *distance].into());
             }
         }
-        if matches!(self, Self::Fingerprints(wanted) if wanted.contains(&marks.fingerprint())) {
+        let is_found = match self {
+            Self::Keys(keys) => keys.contains(&marks.key()),
+            Self::Fingerprint(fingerprint) => *fingerprint == marks.fingerprint(),
+            Self::Numbers(_) | Self::After { .. } => false,
+        };
+        if is_found {
             *self = Self::Numbers([number].into());
         }
         matches!(self, Self::Numbers(numbers) if numbers.contains(&number))

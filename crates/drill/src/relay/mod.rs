@@ -12,7 +12,7 @@ mod traffic;
 mod words;
 
 pub(crate) use forward::{HeldMessage, Relay};
-pub(crate) use landmark::{Aim, Landmarks, Marks};
+pub(crate) use landmark::{Aim, Landmarks};
 pub use route::{Route, RouteError};
-pub(crate) use traffic::{Message, Sent, Traffic};
+pub(crate) use traffic::{Message, Sent, Traffic, marks};
 pub(crate) use words::Vocabulary;

@@ -60,14 +60,36 @@ pub(crate) fn peers_of(pids: &[i32]) -> Vec<SocketAddr> {
         return Vec::new();
     }
 
+    // A listening socket has no remote port.
+    let own = table()
+        .into_iter()
+        .filter(|(inode, [_, peer])| inodes.contains(inode) && peer.port() != 0);
+    own.map(|(_, [_, peer])| peer).collect()
+}
+
+/// Both ends of each TCP connection on this machine. A closed one stays for a minute.
+pub(crate) fn connections() -> BTreeSet<[SocketAddr; 2]> {
+    table().into_iter().map(|(_, ends)| ends).collect()
+}
+
+/// The inode, the local address and the remote address of each TCP socket.
+fn table() -> Vec<(String, [SocketAddr; 2])> {
+    let parse = |row: &str| {
+        let columns: Vec<_> = row.split_whitespace().collect();
+        Some((
+            (*columns.get(9)?).to_owned(),
+            [
+                parse_address(columns.get(1)?)?,
+                parse_address(columns.get(2)?)?,
+            ],
+        ))
+    };
+
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(fs::read_to_string);
     tables
         .iter()
         .flatten()
-        .flat_map(|table| table.lines().filter_map(parse_connection))
-        // A listening socket has no remote port.
-        .filter(|(inode, peer)| inodes.contains(*inode) && peer.port() != 0)
-        .map(|(_, peer)| peer)
+        .flat_map(|table| table.lines().filter_map(parse))
         .collect()
 }
 
@@ -92,10 +114,8 @@ fn socket_inode(descriptor: &Path) -> Option<String> {
     Some(inode.to_owned())
 }
 
-/// Returns the inode and the remote address in a row of `/proc/net/tcp` or `tcp6`.
-fn parse_connection(row: &str) -> Option<(&str, SocketAddr)> {
-    let columns: Vec<_> = row.split_whitespace().collect();
-    let (words, port) = columns.get(2)?.split_once(':')?;
+fn parse_address(text: &str) -> Option<SocketAddr> {
+    let (words, port) = text.split_once(':')?;
 
     // The address consists of 32-bit words in the machine's byte order.
     let mut bytes = Vec::new();
@@ -109,5 +129,5 @@ fn parse_connection(row: &str) -> Option<(&str, SocketAddr)> {
         .ok()?;
 
     let port = u16::from_str_radix(port, 16).ok()?;
-    Some((columns.get(9)?, SocketAddr::new(ip, port)))
+    Some(SocketAddr::new(ip, port))
 }

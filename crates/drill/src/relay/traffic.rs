@@ -42,6 +42,10 @@ impl Message {
     }
 }
 
+pub(crate) fn marks(messages: &[Message]) -> Vec<Marks> {
+    messages.iter().map(|message| message.marks).collect()
+}
+
 /// The data that a worker has sent on one connection. It can contain passwords.
 #[derive(Clone, Default)]
 pub(crate) struct Sent(Vec<u8>);

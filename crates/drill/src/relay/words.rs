@@ -30,8 +30,18 @@ impl Vocabulary {
         Self(&self.0 & &other.0)
     }
 
+    pub(crate) fn without(&self, other: &Self) -> Self {
+        Self(&self.0 - &other.0)
+    }
+
     pub(crate) fn covers(&self, other: &Self) -> bool {
         self.0.is_superset(&other.0)
+    }
+
+    pub(crate) fn has_a_word_of(&self, route: usize, preview: &[u8]) -> bool {
+        hashes(route, preview)
+            .iter()
+            .any(|word| self.0.contains(word))
     }
 
     /// Whether the beginning of a message has a word that this lacks. Its last word may be cut off.

@@ -12,8 +12,11 @@ use super::{
 use crate::{
     data::{DataTest, Observation},
     inconclusive::{Inconclusive, Reason},
-    relay::{Aim, Landmarks, Marks, Message, Vocabulary, sockets},
+    relay::{Aim, Landmarks, Message, Vocabulary, marks, sockets},
 };
+
+/// How often the data test is run to see which servers it connects to.
+const CONNECTION_TESTS: usize = 4;
 
 /// What one undisturbed run of the worker looks like.
 pub(super) struct Calibration {
@@ -28,6 +31,8 @@ pub(super) struct Calibration {
     pub(super) work_words: Vocabulary,
     /// The words that it sends to find out that no work is left.
     pub(super) idle_words: Vocabulary,
+    /// The words that the worker sends only if it has work. There are none if each run repeats the work.
+    pub(super) words_of_work_only: Vocabulary,
     /// How long the slower of the two jobs takes.
     pub(super) duration: Duration,
     /// The data before the work.
@@ -41,13 +46,14 @@ pub(super) struct Calibration {
 }
 
 impl Calibration {
+    pub(super) fn is_work(&self, message: &Message) -> bool {
+        self.words_of_work_only
+            .has_a_word_of(message.route, &message.preview)
+    }
+
     pub(super) fn is_idle(&self, message: &Message) -> bool {
         self.pace.as_ref().is_some_and(|pace| pace.is_idle(message))
     }
-}
-
-pub(super) fn marks(messages: &[Message]) -> Vec<Marks> {
-    messages.iter().map(|message| message.marks).collect()
 }
 
 /// An undisturbed run, and the data after it.
@@ -99,7 +105,7 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
 
     let (writes, watched) = match plan.data_test {
         DataTest::Invariant(_) => Default::default(),
-        _ => pauses::find_writes(stage, measured.run.messages().len()).await?,
+        _ => pauses::find_writes(stage, measured.run.messages()).await?,
     };
     let runs = || {
         [&first.run, &repeated.run, &measured.run]
@@ -120,6 +126,7 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
         vocabulary: measured.run.traffic.vocabulary.clone(),
         other_runs: watched.iter().map(|run| run.messages().to_vec()).collect(),
         idle_words: work_words.shared_with(&repeated.run.traffic.vocabulary),
+        words_of_work_only: work_words.without(&repeated.run.traffic.vocabulary),
         work_words,
         duration: measured.duration(),
         initial,
@@ -132,6 +139,7 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
         calibrate_successor(stage, &mut calibration).await?;
     }
     check_peers(plan, &calibration.peers)?;
+    check_tested_servers(stage, &calibration.peers).await?;
     Ok(calibration)
 }
 
@@ -145,14 +153,19 @@ async fn calibrate_successor(
     check_run(stage.plan, Job::Successor, &alone)?;
 
     stage.reset().await?;
+    let again = rehearse(stage, Job::Successor, stage.until_done()).await?;
+
+    stage.reset().await?;
     rehearse(stage, Job::Worker, stage.until_done()).await?;
     stage.free_lock().await?;
     let afterwards = rehearse(stage, Job::Successor, Goal::default()).await?;
     check_run(stage.plan, Job::Successor, &afterwards)?;
 
-    calibration.work_words = alone.words_shared_with(&afterwards);
-    calibration.idle_words = calibration.work_words.clone();
-    calibration.duration = calibration.duration.max(afterwards.duration());
+    calibration.work_words = alone.words_shared_with(&again);
+    calibration.idle_words = calibration
+        .work_words
+        .shared_with(&afterwards.run.traffic.vocabulary);
+    calibration.duration = calibration.duration.max(again.duration());
     calibration
         .peers
         .extend(alone.run.peers.into_iter().chain(afterwards.run.peers));
@@ -326,6 +339,39 @@ fn check_peers(plan: &Plan, peers: &BTreeSet<SocketAddr>) -> Result<(), Inconclu
         Vec::from_iter(peers.iter().map(SocketAddr::to_string)).join(" and ")
     );
     Err(Inconclusive::new(Reason::RelayBypassed, message))
+}
+
+/// Fails if the data test reads a server that the worker reaches without the relay. A check is one bit, so it can hide a write there.
+async fn check_tested_servers(
+    stage: &mut Stage<'_>,
+    peers: &BTreeSet<SocketAddr>,
+) -> Result<(), Inconclusive> {
+    let mut tested = Vec::from_iter(peers.iter().copied());
+
+    // Another client is unlikely to connect during each of these runs.
+    for _ in 0..CONNECTION_TESTS {
+        if tested.is_empty() {
+            return Ok(());
+        }
+        let before = sockets::connections();
+        stage.observe().await?;
+        stage.broken_invariant().await?;
+
+        let new = &sockets::connections() - &before;
+        tested.retain(|peer| {
+            new.iter()
+                .flatten()
+                .any(|end| sockets::is_same_server(*end, *peer))
+        });
+    }
+
+    tested.first().map_or(Ok(()), |server| {
+        let message = format!(
+            "the worker connects to {server} without the relay, and {} reads that server. Add --via with the address that the worker uses",
+            stage.plan.data_test.flag()
+        );
+        Err(Inconclusive::new(Reason::RelayBypassed, message))
+    })
 }
 
 fn check_data(rehearsal: &Rehearsal, when: &str) -> Result<(), Inconclusive> {

@@ -2,22 +2,19 @@
 //!
 //! Intact data is not enough for a pass: it is also intact if the second copy found the lock held and did nothing.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{
-    calibration::{Calibration, marks},
-    copy::{End, Run},
+    calibration::Calibration,
+    copy::End,
     plan::Plan,
     report::{Data, PointReport, Takeover},
     trial::{Second, Trial},
 };
 use crate::{
     data::{DataResult, DataTest, Observation},
-    relay::{Aim, Message},
+    relay::{Aim, marks},
 };
-
-/// The most messages of `--successor` at which it is held, for one point.
-const MAX_OVERLAPS: usize = 8;
 
 /// The tried points, by number.
 pub(super) type Points = BTreeMap<usize, PointReport>;
@@ -35,9 +32,35 @@ pub(super) enum Judgement {
     Unknown,
 }
 
-/// Whether a copy has sent all that its job sends when it does the work, and has succeeded.
-fn has_worked(run: &Run, calibration: &Calibration) -> bool {
-    run.end.is_success() && run.traffic.vocabulary.covers(&calibration.work_words)
+/// Whether the second copy has sent every word that its job sends when it does the work, and has succeeded.
+fn has_worked(trial: &Trial, calibration: &Calibration) -> bool {
+    trial.second.end.is_success()
+        && trial
+            .second
+            .traffic
+            .vocabulary
+            .covers(&calibration.work_words)
+}
+
+/// Whether the second copy has also sent each message of the work as often as the first had left to do.
+fn has_done_all_work(trial: &Trial, calibration: &Calibration, plan: &Plan) -> bool {
+    let mut left = HashMap::<_, isize>::new();
+    for (number, message) in (1..).zip(&calibration.messages) {
+        let is_confirmed = calibration.landmarks.mark(number) == Some(message.marks.key());
+        if is_confirmed && (calibration.is_work(message) || calibration.writes.contains(&number)) {
+            *left.entry(message.marks.key()).or_default() += 1;
+        }
+    }
+
+    for message in trial.first.traffic.messages[..trial.held - 1]
+        .iter()
+        .chain(trial.second.messages())
+    {
+        left.entry(message.marks.key())
+            .and_modify(|count| *count -= 1);
+    }
+    has_worked(trial, calibration)
+        && (plan.setup.successor.is_some() || left.values().all(|count| *count <= 0))
 }
 
 /// Decides what the second copy achieved. `is_granted` is true if the drill itself gave it the lock.
@@ -56,10 +79,9 @@ pub(super) fn takeover(
         Second::Blocked(_) | Second::Running => return Takeover::Missing,
     }
 
-    let has_worked = has_worked(second, calibration);
     let has_looked = second.traffic.vocabulary.covers(&calibration.idle_words);
     let complete_or = |other| {
-        if has_worked {
+        if has_worked(trial, calibration) {
             Takeover::Complete
         } else {
             other
@@ -67,16 +89,19 @@ pub(super) fn takeover(
     };
 
     match (&trial.data_at_stall, &trial.data_at_resumption) {
-        // The data test may say nothing about another job's work.
-        _ if plan.setup.successor.is_some() => complete_or(Takeover::Missing),
-
         (Some(before), Some(after)) if after.is_passed_check() && !before.is_passed_check() => {
             Takeover::Complete
         }
+        // The data test may say nothing about another job's work.
+        _ if plan.setup.successor.is_some() && !has_looked => Takeover::Missing,
         (_, Some(after)) if after.is_passed_check() => complete_or(Takeover::NothingLeft),
-        // The resumed copy did the work.
-        (_, Some(Observation::Check { .. })) if trial.data.is_passed_check() => Takeover::Missing,
-        (_, Some(Observation::Check { .. })) => complete_or(Takeover::Missing),
+        (_, Some(Observation::Check { .. }))
+            if !trial.data.is_passed_check() && has_done_all_work(trial, calibration, plan) =>
+        {
+            Takeover::Complete
+        }
+        // The resumed copy did the work, or nobody.
+        (_, Some(Observation::Check { .. })) => Takeover::Missing,
 
         (Some(before), Some(after)) if !before.equals(after) => Takeover::Complete,
         _ if is_granted && matches!(second.end, End::Exited(status) if status.success()) => {
@@ -89,8 +114,21 @@ pub(super) fn takeover(
         }
         (Some(_), Some(_)) => Takeover::Missing,
 
-        _ if has_looked && second.end.is_success() => complete_or(Takeover::NothingLeft),
-        _ => Takeover::Missing,
+        // Without the data, only the resumed copy's messages show whether work was left.
+        _ => {
+            let was_work_left = trial.first.traffic.messages[trial.held - 1..]
+                .iter()
+                .any(|message| calibration.is_work(message));
+            let has_nothing_to_do = has_looked
+                && second.end.is_success()
+                && !was_work_left
+                && plan.setup.successor.is_none();
+            complete_or(if has_nothing_to_do {
+                Takeover::NothingLeft
+            } else {
+                Takeover::Missing
+            })
+        }
     }
 }
 
@@ -120,8 +158,8 @@ pub(super) fn data(
             ]
             .into_iter()
             .flatten();
-            let was_done =
-                earlier.any(Observation::is_passed_check) || has_worked(&trial.second, calibration);
+            let was_done = earlier.any(Observation::is_passed_check)
+                || has_done_all_work(trial, calibration, plan);
             if was_done {
                 judged(trial.data.judge(None))
             } else {
@@ -159,53 +197,46 @@ pub(super) fn data(
 }
 
 /// Where to hold the second copy, so that the first resumes between its read and its write. `trial` is the point's plain one.
+/// `None` if the point needs no overlap.
 ///
-/// A copy of the same job is held at the same message. Another job is held at each of its writes.
+/// A copy of the same job is held at the same message. Another job is held at each of its distinct messages.
 pub(super) fn overlaps(
     trial: &Trial,
     point: usize,
     calibration: &Calibration,
     plan: &Plan,
-) -> Vec<Aim> {
-    // Before its first write, which may be that of the lock, a worker only connects and reads.
-    let first_write = (1..)
-        .zip(&calibration.messages)
-        .find(|(_, message)| message.looks_like_a_write());
-    let first_write = first_write.map_or(0, |(number, _)| number);
-    if point < first_write
-        && calibration
-            .writes
-            .first()
-            .is_none_or(|known| first_write <= *known)
-    {
-        return Vec::new();
+) -> Option<Vec<Aim>> {
+    // Until then, the worker sends only what it also sends without work, and repeating that has done no harm.
+    let first_work = (1..).zip(&calibration.messages).find(|(number, message)| {
+        calibration.is_work(message) || calibration.writes.contains(number)
+    });
+    let skips_finished_work = calibration
+        .messages
+        .iter()
+        .any(|message| calibration.is_work(message));
+    if skips_finished_work && first_work.is_some_and(|(number, _)| point < number) {
+        return None;
     }
 
     let second = marks(trial.second.messages());
     if plan.setup.successor.is_none() {
-        return Vec::from_iter(Aim::counterpart(
+        return Some(Vec::from_iter(Aim::counterpart(
             &marks(&trial.first.traffic.messages),
             trial.held,
             &marks(&calibration.messages),
             &second,
-        ));
-    }
-
-    let may_write = |message: &Message| message.looks_like_a_write() || !message.marks.has_words();
-    if !calibration.writes.contains(&point)
-        && !may_write(&trial.first.traffic.messages[trial.held - 1])
-    {
-        return Vec::new();
+        )));
     }
 
     let mut seen = HashSet::new();
-    let writes = (1..)
-        .zip(trial.second.messages())
-        .filter(|(_, message)| may_write(message) && seen.insert(message.marks.key()));
-    let aims: Vec<_> = writes
-        .filter_map(|(number, _)| Aim::counterpart(&second, number, &second, &second))
-        .collect();
-    aims[aims.len().saturating_sub(MAX_OVERLAPS)..].to_vec()
+    let distinct = (1..)
+        .zip(&second)
+        .filter(|(_, marks)| seen.insert(marks.key()));
+    Some(
+        distinct
+            .filter_map(|(number, _)| Aim::counterpart(&second, number, &second, &second))
+            .collect(),
+    )
 }
 
 fn last_failure(points: &Points) -> Option<usize> {

@@ -17,6 +17,7 @@ use crate::{
 
 /// What the trials have shown, besides the results of their points.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Evidence {
     /// The output of a second copy that did not take over.
     pub(super) idle_output: String,
@@ -26,6 +27,8 @@ pub(super) struct Evidence {
     /// The points whose overlap `--state` could not judge.
     pub(super) unjudged_overlaps: Vec<usize>,
     pub(super) planned_overlaps: usize,
+    /// Whether the copies failed to overlap at a message that changes the data.
+    pub(super) has_missed_an_overlap: bool,
     /// Whether the second copy took over from a first copy that held the lock.
     pub(super) shows_a_takeover: bool,
     /// The messages of later undisturbed runs at which no copy could be stalled.
@@ -174,7 +177,9 @@ fn no_overlap(points: &Points, evidence: &Evidence) -> Option<Inconclusive> {
              damage: use --check, or add --invariant",
             sorted_ranges(&evidence.unjudged_overlaps)
         )
-    } else if evidence.planned_overlaps > 0 && !points.values().any(|point| point.overlapped) {
+    } else if evidence.has_missed_an_overlap
+        || evidence.planned_overlaps > 0 && !points.values().any(|point| point.overlapped)
+    {
         "the second copy never came to the message at which it was to be suspended, so the copies did not overlap. Make --reset \
          give each run the same work"
             .to_owned()

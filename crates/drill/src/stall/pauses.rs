@@ -9,7 +9,7 @@ use super::{
 use crate::{
     data::Observation,
     inconclusive::{Inconclusive, Reason},
-    relay::Aim,
+    relay::{Aim, Message, marks},
 };
 
 /// The number of pauses between messages that one run watches.
@@ -32,13 +32,18 @@ struct Look {
 /// Returns the messages that were seen to change the data, and the runs. Fails if it changed while the relay delivered nothing.
 pub(super) async fn find_writes(
     stage: &mut Stage<'_>,
-    messages: usize,
+    messages: &[Message],
 ) -> Result<(BTreeSet<usize>, Vec<Run>), Inconclusive> {
     let (mut writes, mut runs) = (BTreeSet::new(), Vec::new());
-    let mut next = Some(0..=messages);
+    let mut next = Some(0..=messages.len());
 
     while let Some(span) = next.take().filter(|_| runs.len() < MAX_RUNS) {
         let (looks, run) = watch(stage, &span).await?;
+        // The numbers of this run may differ from those of `messages`.
+        let (own, measured) = (marks(&run.traffic.messages), marks(messages));
+        let in_measured = |number: usize| {
+            Aim::counterpart(&own, number.max(1), &own, &measured)?.number_in(&measured)
+        };
         runs.push(run);
 
         for [before, after] in looks
@@ -49,7 +54,7 @@ pub(super) async fn find_writes(
                 0 if before.responses.is_some() && before.responses == after.responses => {
                     return Err(bypassed());
                 }
-                0 | 1 => drop(writes.insert(after.delivered)),
+                0 | 1 => writes.extend(in_measured(after.delivered)),
                 _ if span.contains(&before.delivered) && span.contains(&after.delivered) => {
                     next.get_or_insert(before.delivered..=after.delivered);
                 }

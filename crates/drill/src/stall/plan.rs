@@ -56,9 +56,17 @@ impl Plan {
             .chain(setup.change_command())
             .chain(setup.successor.as_deref());
 
-        let worker = setup.command.join(" ".as_ref()).display().to_string();
-        let variables =
-            env::vars_os().map(|(name, value)| format!("{}={}", name.display(), value.display()));
-        Passwords::find(commands.map(str::to_owned).chain([worker]).chain(variables))
+        let mut passwords = Passwords::default();
+        commands.for_each(|text| passwords.add_text(text));
+        passwords.add_arguments(&Vec::from_iter(
+            setup
+                .command
+                .iter()
+                .map(|argument| argument.display().to_string()),
+        ));
+        for (name, value) in env::vars_os() {
+            passwords.add_value(&name.to_string_lossy(), &value.to_string_lossy());
+        }
+        passwords
     }
 }

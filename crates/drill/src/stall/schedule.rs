@@ -102,9 +102,9 @@ const fn mix(value: u64) -> u64 {
     value ^ (value >> 31)
 }
 
-/// The messages that the calibration's run lacks, by fingerprint.
+/// The messages that the calibration's run lacks, by key.
 #[derive(Debug, Default)]
-pub(super) struct LaterMessages(BTreeMap<u16, Sightings>);
+pub(super) struct LaterMessages(BTreeMap<u64, Sightings>);
 
 #[derive(Debug, Default)]
 struct Sightings {
@@ -130,32 +130,29 @@ impl LaterMessages {
         let new: BTreeMap<_, _> = messages
             .iter()
             .filter(is_new)
-            .map(|message| (message.marks.fingerprint(), message.marks.has_words()))
+            .map(|message| (message.marks.key(), message.marks.has_words()))
             .collect();
 
-        for (fingerprint, has_words) in new.into_iter().take(MAX_LATER_MESSAGES) {
-            let sightings = self.0.entry(fingerprint).or_default();
+        for (key, has_words) in new.into_iter().take(MAX_LATER_MESSAGES) {
+            let sightings = self.0.entry(key).or_default();
             sightings.runs += 1;
             sightings.undisturbed_runs += usize::from(is_undisturbed && has_words);
         }
     }
 
-    fn untried(&self) -> impl Iterator<Item = (u16, &Sightings)> {
-        let all = self
-            .0
-            .iter()
-            .map(|(fingerprint, sightings)| (*fingerprint, sightings));
+    fn untried(&self) -> impl Iterator<Item = (u64, &Sightings)> {
+        let all = self.0.iter().map(|(key, sightings)| (*key, sightings));
         all.filter(|(_, sightings)| !sightings.is_tried && sightings.runs >= MIN_LATER_RUNS)
     }
 
     /// Aims at whichever of the untried ones comes first.
     pub(super) fn aim(&self) -> Option<Aim> {
-        let untried: BTreeSet<_> = self.untried().map(|(fingerprint, _)| fingerprint).collect();
-        (!untried.is_empty()).then_some(Aim::Fingerprints(untried))
+        let untried: BTreeSet<_> = self.untried().map(|(key, _)| key).collect();
+        (!untried.is_empty()).then_some(Aim::Keys(untried))
     }
 
-    pub(super) fn mark_tried(&mut self, fingerprint: u16) {
-        self.0.entry(fingerprint).or_default().is_tried = true;
+    pub(super) fn mark_tried(&mut self, key: u64) {
+        self.0.entry(key).or_default().is_tried = true;
     }
 
     /// How many are untried: those that an undisturbed worker sends, and those that only a successor does.

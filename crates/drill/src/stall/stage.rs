@@ -77,7 +77,7 @@ impl<'a> Stage<'a> {
         self.expiries.connect(&self.plan.routes).await
     }
 
-    pub(super) async fn close(&mut self) -> Result<(), Inconclusive> {
+    pub(super) async fn close(&self) -> Vec<Inconclusive> {
         self.snapshots.put_back().await
     }
 

@@ -206,7 +206,7 @@ pub(super) fn untested(
         let peers: Vec<_> = calibration.peers.iter().map(ToString::to_string).collect();
         items.push(item(
             &format!("the worker's messages to {}", peers.join(" and ")),
-            "no --via leads there, and the tested data was not seen to change that way",
+            "no --via leads there. The data test was not seen to read from there",
         ));
     }
     items.push(item(

@@ -96,7 +96,7 @@ pub async fn run<'a>(
         report.points = results.points.into_values().collect();
         report.failure = results.failure;
     }
-    causes.extend(stage.close().await.err());
+    causes.extend(stage.close().await);
     drop(orphanage);
 
     report.outcome = match (&report.failure, &causes[..]) {
@@ -220,7 +220,7 @@ impl Sweep<'_, '_> {
                 fingerprint: Some(fingerprint),
                 ..
             } if point > self.calibration.messages.len() => {
-                vec![Aim::Fingerprints([fingerprint].into())]
+                vec![Aim::Fingerprint(fingerprint)]
             }
             _ => self.calibration.landmarks.aims(point),
         }
@@ -255,24 +255,18 @@ impl Sweep<'_, '_> {
                 continue;
             };
 
-            let fingerprint = trial.first.traffic.messages[trial.held - 1]
-                .marks
-                .fingerprint();
+            let key = trial.held_message().marks.key();
             let last = self
                 .results
                 .points
                 .last_key_value()
                 .map_or(0, |(point, _)| *point);
-            self.results.later.mark_tried(fingerprint);
+            self.results.later.mark_tried(key);
             misses = 0;
 
             let point = last.max(self.calibration.messages.len()) + 1;
-            self.complete_point(
-                point,
-                Some(trial),
-                Some(&[Aim::Fingerprints([fingerprint].into())]),
-            )
-            .await?;
+            self.complete_point(point, Some(trial), Some(&[Aim::Keys([key].into())]))
+                .await?;
         }
         Ok(())
     }
@@ -319,7 +313,7 @@ impl Sweep<'_, '_> {
 
         self.results.points.insert(point, result);
         let done = self.results.points.len();
-        let route = trial.map(|trial| trial.first.traffic.messages[trial.held - 1].route);
+        let route = trial.map(|trial| trial.held_message().route);
         let route = route.or_else(|| Some(self.calibration.messages.get(point - 1)?.route));
         (self.console.progress)(Progress::Tried {
             result,
@@ -337,15 +331,26 @@ impl Sweep<'_, '_> {
         plain: &Trial,
         aims: &[Aim],
     ) -> Result<(), Inconclusive> {
-        for second in judge::overlaps(plain, result.point, self.calibration, self.stage.plan) {
-            self.evidence.planned_overlaps += 1;
-            let Some(trial) = self
-                .trial(aims, &Scenario::Overlap(second))
+        let Some(seconds) = judge::overlaps(plain, result.point, self.calibration, self.stage.plan)
+        else {
+            return Ok(());
+        };
+        self.evidence.planned_overlaps += 1;
+
+        for second in seconds {
+            let scenario = Scenario::Overlap(second);
+            let mut trial = self
+                .trial(aims, &scenario)
                 .await?
-                .filter(Trial::has_overlapped)
-            else {
-                continue;
-            };
+                .filter(Trial::has_overlapped);
+            if trial.is_none() {
+                // Messages that arrive together in one run arrive apart in the next.
+                trial = self
+                    .trial(aims, &scenario)
+                    .await?
+                    .filter(Trial::has_overlapped);
+            }
+            let Some(trial) = trial else { continue };
 
             result.overlapped = true;
             if self
@@ -357,6 +362,9 @@ impl Sweep<'_, '_> {
                 break;
             }
         }
+
+        self.evidence.has_missed_an_overlap |=
+            !result.overlapped && self.calibration.writes.contains(&result.point);
         Ok(())
     }
 
@@ -408,11 +416,7 @@ impl Sweep<'_, '_> {
         let fingerprint = if is_known {
             self.calibration.landmarks.fingerprint(point)
         } else {
-            Some(
-                trial.first.traffic.messages[trial.held - 1]
-                    .marks
-                    .fingerprint(),
-            )
+            Some(trial.held_message().marks.fingerprint())
         };
 
         let failure = Failure {

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     data::{DataTest, Observation},
     inconclusive::Inconclusive,
-    relay::{Aim, HeldMessage},
+    relay::{Aim, HeldMessage, Message},
 };
 
 /// How long the second copy may wait in a control experiment.
@@ -68,6 +68,10 @@ impl Trial {
         let data = self.data_at_resumption.as_ref();
         self.second_at_resumption == Second::Ended
             && data.is_some_and(|data| data.failed_check().is_some())
+    }
+
+    pub(super) fn held_message(&self) -> &Message {
+        &self.first.traffic.messages[self.held - 1]
     }
 
     pub(super) const fn has_overlapped(&self) -> bool {
