@@ -35,6 +35,18 @@ def recount_fenced() -> None:
     as_owner("set", TOTAL, number(ORDERS))
 
 
+def queued(work: object = recount) -> None:
+    """Each request is a key with a time to live, as in many job queues."""
+    for request in [f"{QUEUE}:1", f"{QUEUE}:2"]:
+        if redis.call("get", request):
+            work()
+            as_owner("del", request)
+
+
+def queued_fenced() -> None:
+    queued(recount_fenced)
+
+
 def order() -> None:
     """Correct by itself, and beside a recount that holds the lock."""
     as_owner("mset", ORDERS, (orders := number(ORDERS) + 1), TOTAL, orders)
@@ -153,5 +165,16 @@ def serve(job: str) -> None:
         time.sleep(0.1)
 
 
+def lead(job: str) -> None:
+    """A daemon that works once it is elected. It polls for the lock only while another copy has it."""
+    while True:
+        while not redis.call("set", LOCK, OWNER, "nx", "ex", 600):
+            time.sleep(0.3)
+        globals()[job]()
+        while as_owner("expire", LOCK, 600):
+            time.sleep(0.1)
+        redis.call("set", LOCK, "another candidate", "ex", 600)
+
+
 if __name__ == "__main__":
-    (serve if "--serve" in sys.argv else run_once)(sys.argv[1])
+    (serve if "--serve" in sys.argv else lead if "--lead" in sys.argv else run_once)(sys.argv[1])

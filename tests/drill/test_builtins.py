@@ -42,16 +42,25 @@ def test_redis_expires_the_workers_keys_and_no_others(job: str, expected: str, o
     assert int(other.call("exists", *keys)) == len(keys) > 1
 
 
-def test_redis_deletes_an_earlier_lock_only_with_consent(own_shop: Shop) -> None:
+def test_redis_deletes_a_new_key_of_somebody_else_only_with_consent(own_shop: Shop) -> None:
     own_shop.store.call("set", "session:earlier", 1, "ex", 3600)
-    own_shop.store.call("set", f"{own_shop.job}:lock", "somebody", "ex", 3600)
-    worker = ["sh", "-c", 'redis-cli -u "$STORE_URL" set "$JOB:payments" 1 && "$@"', "sh", *own_shop.worker("pay")]
+    check = f'{own_shop.redis("set session:new 1 ex 3600")} > /dev/null; {own_shop.defaults()["check"]}'
 
-    own_shop.drill(worker, expire="@redis")
-    assert own_shop.store.call("get", f"{own_shop.job}:lock") == "somebody"
+    own_shop.drill("pay", expire="@redis", check=check)
+    assert own_shop.store.call("del", "session:new") == "1"
 
-    own_shop.drill(worker, "--yes", expire="@redis")
-    assert [own_shop.store.call("exists", key) for key in [f"{own_shop.job}:lock", "session:earlier"]] == ["0", "1"]
+    own_shop.drill("pay", "--yes", expire="@redis", check=check)
+    assert [own_shop.store.call("exists", key) for key in ["session:new", "session:earlier", f"{own_shop.job}:lock"]] == ["0", "1", "0"]
+
+
+@pytest.mark.parametrize(("job", "expected"), [("queued", "Failed"), ("queued_fenced", "Passed")])
+def test_redis_keeps_the_requests_that_wait_in_a_queue(job: str, expected: str, own_shop: Shop) -> None:
+    own_shop.store.call("set", f"{own_shop.job}:orders", 1)
+    own_shop.store.call("set", f"{own_shop.job}:queue:1", 1, "ex", 3600)
+    change = f'{own_shop.redis("incr :orders")} && {own_shop.redis("set :queue:2 1 ex 3600")}'
+
+    report = own_shop.drill(job, "--yes", reset="@snapshot", expire="@redis", fixed_input=None, change=change, check=own_shop.equal(":total", ":orders"))
+    assert outcome(report) == expected
 
 
 def test_redis_keeps_an_earlier_key_to_which_the_worker_gives_a_lifetime(own_shop: Shop) -> None:

@@ -79,6 +79,14 @@ def test_a_reset_that_drifts_is_no_damage(shop: Shop) -> None:
     assert outcome(report) == "WorkNotReset" and "no longer leaves the right data" in report["inconclusive"]["message"]
 
 
+def test_a_reset_that_stops_giving_work_is_no_pass(shop: Shop) -> None:
+    """The first copy then never sends its write, while the second gets work from --change."""
+    reset = f'{shop.redis("del :total :queue:2")} && {shop.redis("set :orders 1")} && if [ "$({shop.redis("incr :resets")})" -le 4 ]; then {shop.redis("set :queue:1 1")}; fi'
+    change = f'{shop.redis("incr :orders")} && {shop.redis("set :queue:2 1")}'
+
+    assert outcome(shop.drill("queued", reset=reset, fixed_input=None, change=change, check=shop.equal(":total", ":orders"))) == "WorkNotReset"
+
+
 @pytest.mark.parametrize("test", ["check", "state"])
 def test_an_epoch_that_is_activated_late_shows_when_the_copies_overlap(test: str, shop: Shop) -> None:
     options = {"check": None, "state": shop.redis("get :payments")} if test == "state" else {}
@@ -140,3 +148,10 @@ def test_a_job_is_stalled_against_another_that_takes_its_lock(job: str, expected
 @pytest.mark.parametrize(("job", "expected"), [("pay", "Failed"), ("pay_fenced", "Passed")])
 def test_a_daemon_needs_no_time_for_its_work(job: str, expected: str, shop: Shop) -> None:
     assert outcome(shop.drill([*shop.worker(job), "--serve"], timeout="3s", patience="3s")) == expected
+
+
+def test_a_former_leader_that_only_polls_for_the_lock_is_ended(shop: Shop) -> None:
+    timeline = shop.drill([*shop.worker("pay"), "--lead"], work="2s", timeout="60s")["failure"]["timeline"]
+
+    end = [event["what"] for event in timeline if event["actor"] == "First"][-1]
+    assert end.startswith("was terminated, after ") and int(end.split()[3]) < 20

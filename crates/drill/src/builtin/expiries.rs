@@ -1,6 +1,7 @@
 //! Runs the built-in forms of `--expire`.
 //!
-//! A key or a lease is the worker's if it is new, and the worker has named it. Nothing else is deleted without consent.
+//! A key or a lease is the worker's if it has appeared during a run, and the worker has named it. Deleting another new one needs consent.
+//! What was there before the run is never deleted: it may be the job itself.
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
@@ -70,7 +71,7 @@ impl Store {
 pub(crate) struct Expiries<'a> {
     forms: &'a [Expiry],
     confirm: &'a dyn Fn(&str) -> bool,
-    /// Each store, with the entries that it had before the worker's first run.
+    /// Each store, with the entries that no copy has created.
     stores: Vec<(Store, BTreeSet<Vec<u8>>)>,
     /// What the copies that have ended since the last expiry have sent.
     sent: Vec<Sent>,
@@ -118,8 +119,15 @@ impl<'a> Expiries<'a> {
                 _ => continue,
             };
 
-            let entries = store.entries(false).await?;
-            self.stores.push((store, entries));
+            self.stores.push((store, BTreeSet::new()));
+        }
+        self.keep_present_entries().await
+    }
+
+    /// Protects what the stores hold now, such as the input that a command has just written.
+    pub(crate) async fn keep_present_entries(&mut self) -> Result<(), Inconclusive> {
+        for (store, kept) in &mut self.stores {
+            *kept = store.entries(false).await?;
         }
         Ok(())
     }
@@ -147,22 +155,17 @@ impl<'a> Expiries<'a> {
             }
         }
 
-        for (store, earlier) in &mut self.stores {
-            for entry in store.entries(true).await? {
-                let may_delete = match (!earlier.contains(&entry), store.is_named(&entry, &sent)) {
-                    (true, true) => true,
-                    (false, false) => false,
-                    _ => *self.has_consent.get_or_insert_with(|| {
-                        (self.confirm)(&format!(
-                            "{} would delete {:?} and others like it, which the worker may not have created",
-                            store.form(),
-                            String::from_utf8_lossy(&entry)
-                        ))
-                    }),
+        for (store, kept) in &self.stores {
+            for entry in store.entries(true).await?.difference(kept) {
+                let ask = || {
+                    (self.confirm)(&format!(
+                        "{} would delete {:?} and others like it, which the worker may not have created",
+                        store.form(),
+                        String::from_utf8_lossy(entry)
+                    ))
                 };
-                if may_delete {
-                    store.delete(&entry).await?;
-                    earlier.remove(&entry);
+                if store.is_named(entry, &sent) || *self.has_consent.get_or_insert_with(ask) {
+                    store.delete(entry).await?;
                 }
             }
         }

@@ -266,7 +266,7 @@ fn check_run(plan: &Plan, job: Job, rehearsal: &Rehearsal) -> Result<(), Inconcl
     check_direct_connections(plan, &run.peers)?;
     check_data(rehearsal, when).map_err(|mut inconclusive| {
         if run.end == End::Terminated && plan.work.is_some() {
-            inconclusive.message += ". The drill terminated the worker after --work, which includes its start-up: omit that option";
+            inconclusive.message += ". If the worker needs more time, raise or omit --work, which includes its start-up";
         }
         inconclusive.with_further_output(&run.output)
     })
@@ -422,6 +422,7 @@ async fn check_change(stage: &mut Stage<'_>, before: &Rehearsal) -> Result<(), I
 
     stage.free_lock().await?;
     stage.run_command("--change", text).await?;
+    stage.expiries.keep_present_entries().await?;
     let changed = stage.observe().await?;
     let after = rehearse(stage, Job::Worker, stage.until_done()).await?;
     check_data(

@@ -10,11 +10,16 @@ use crate::relay::Message;
 /// The shortest silence that ends a copy.
 const MIN_QUIET: Duration = Duration::from_millis(500);
 
+/// The shortest interval of a poll that the calibration has not seen as one.
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
 /// What a worker that does not exit sends, and when.
 #[derive(Clone, Debug)]
 pub(super) struct Pace {
     /// The keys of the messages that it also sends without work.
     idle: HashSet<u64>,
+    /// How often an undisturbed run sends each key.
+    counts: HashMap<u64, usize>,
     /// The number of each message of its work, and the time since the preceding one.
     gaps: Vec<(usize, Duration)>,
 }
@@ -37,6 +42,7 @@ impl Pace {
                 .filter(is_idle)
                 .map(|message| message.marks.key())
                 .collect(),
+            counts: HashMap::new(),
             gaps: Vec::new(),
         };
 
@@ -44,8 +50,13 @@ impl Pace {
         pace
     }
 
-    /// Takes the gaps from another run.
+    /// Takes the counts and the gaps from another run.
     pub(super) fn measure(&mut self, messages: &[Message]) {
+        self.counts.clear();
+        for message in messages {
+            *self.counts.entry(message.marks.key()).or_default() += 1;
+        }
+
         let work: Vec<_> = self.work(messages).collect();
         let gap = |[(_, earlier), (number, later)]: &[(usize, &Message); 2]| {
             (*number, later.sent_at - earlier.sent_at)
@@ -75,11 +86,22 @@ impl Pace {
         }
     }
 
-    /// The messages that are not idle, with their numbers. A periodic job has only idle ones, so the first of each kind counts too.
+    /// The messages of the work, with their numbers. A periodic job has only idle ones, so the first of each kind counts too.
+    ///
+    /// A copy that has lost its lock polls for it, which no undisturbed run does. So a message that comes slowly, and far more often
+    /// than in such a run, is no work either.
     fn work<'a>(&self, messages: &'a [Message]) -> impl Iterator<Item = (usize, &'a Message)> {
-        let mut seen = HashSet::new();
-        (1..)
-            .zip(messages)
-            .filter(move |(_, message)| !self.is_idle(message) || seen.insert(message.marks.key()))
+        let mut seen = HashMap::<u64, (usize, Instant)>::new();
+
+        (1..).zip(messages).filter(move |(_, message)| {
+            let key = message.marks.key();
+            let (count, previous) = seen.entry(key).or_insert((0, message.sent_at));
+            let is_slow = message.sent_at - *previous >= MIN_POLL_INTERVAL;
+            (*count, *previous) = (*count + 1, message.sent_at);
+
+            let usual = self.counts.get(&key).copied().unwrap_or_default();
+            let is_poll = self.is_idle(message) || is_slow && *count > 2 * usual + 1;
+            *count == 1 || !is_poll
+        })
     }
 }

@@ -89,6 +89,7 @@ impl<'a> Stage<'a> {
     /// Restores the data, and frees the lock in case the last copy has not released it.
     pub(super) async fn reset(&mut self) -> Result<(), Inconclusive> {
         let setup = &self.plan.setup;
+        self.expiries.run(None).await?;
         self.snapshots.restore().await?;
 
         // With grants it runs as the owner, because a guard refuses it otherwise.
@@ -98,6 +99,8 @@ impl<'a> Stage<'a> {
                 .succeed(setup.timeout)
                 .await?;
         }
+
+        self.expiries.keep_present_entries().await?;
         self.free_lock().await
     }
 
@@ -151,6 +154,8 @@ impl<'a> Stage<'a> {
                 }
             }
         }
+
+        self.expiries.keep_present_entries().await?;
         Ok(None)
     }
 

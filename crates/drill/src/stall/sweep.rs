@@ -78,12 +78,13 @@ pub async fn run<'a>(
     let mut causes = Vec::from_iter(stage.open().await.err());
     if causes.is_empty() {
         let (mut calibration, mut results) = (None, Results::default());
-        let drill = Box::pin(calibrate_and_sweep(
-            &mut stage,
-            console,
-            &mut calibration,
-            &mut results,
-        ));
+        let drill = Box::pin(async {
+            let missing =
+                calibrate_and_sweep(&mut stage, console, &mut calibration, &mut results).await;
+            // The next drill would not know that a lock that is left is the worker's.
+            let freed = stage.expiries.run(None).await;
+            missing.and_then(|missing| freed.map(|()| missing))
+        });
         causes = tokio::select! {
             result = drill => result.unwrap_or_else(|cause| vec![cause]),
             _ = signals.next() => vec![Inconclusive::new(Reason::Interrupted, "the drill was interrupted")],

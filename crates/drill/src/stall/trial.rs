@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{
-    calibration::Calibration,
+    calibration::{Calibration, check_for_drift},
     copy::{Goal, Run, Step, WorkerCopy},
     stage::{Job, Stage, Unfinished},
 };
@@ -194,6 +194,11 @@ async fn stall_first_copy<'a>(
             return Ok(Some((copy, message)));
         }
         stage.stop(copy).await?;
+
+        // The next aim would hit some other message of a worker that gets no work any more.
+        if stage.observe().await?.failed_check().is_some() {
+            check_for_drift(stage).await?;
+        }
     }
     Ok(None)
 }
