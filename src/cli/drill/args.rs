@@ -66,7 +66,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "SHELL", requires = "command")]
     pub(super) reset: Vec<Reset>,
     /// Shell text that frees the lock, instead of waiting for --lease-duration, or one of @redis, @sessions, @etcd and
-    /// @lease:NAMESPACE/NAME. It also runs after --reset. Can be repeated
+    /// @lease:NAMESPACE/NAME. @redis:VARIABLE chooses among several stores. It also runs after --reset. Can be repeated
     #[arg(long, value_name = "SHELL", requires = "command")]
     pub(super) expire: Vec<Expiry>,
     /// Shell text that changes the command's input while the first copy is suspended. A pass needs this or --fixed-input

@@ -102,8 +102,8 @@ fn no_takeover(
         let advice = match plan.selection {
             Selection::One { .. } => format!("Choose another --point from 1 to {}, or omit it", calibration.messages.len()),
             _ if !judge::doubts(points, !plan.setup.expire.is_empty()).is_empty() => {
-                "It waited for the first copy wherever that held the lock. Make --expire end the session that holds it, or omit --expire \
-                 if the lock cannot expire"
+                "It waited for the first copy wherever that may have held one. Make --expire end the session that holds it. If the \
+                 lock cannot expire, or there is none, replace --expire by --lease-duration 1s"
                     .to_owned()
             }
             _ => "It found no work left, or the first copy held no lock at its messages. Pass --via for the server that it really writes to".to_owned(),
