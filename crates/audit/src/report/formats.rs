@@ -226,6 +226,21 @@ mod tests {
         assert_eq!(validation_errors(&schema, &log).len(), 1);
     }
 
+    #[test]
+    fn sarif_gives_the_objects_of_a_cluster_a_path_and_a_line() {
+        let (mut result, _) = assessment();
+        for found in &mut result.findings {
+            found.place = fencedlock_catalog::findings::object::SourceLocation::default();
+        }
+
+        let log: Value = serde_json::from_str(&sarif::render(&result).unwrap()).unwrap();
+        let location = &log["runs"][0]["results"][0]["locations"][0]["physicalLocation"];
+        assert_eq!(
+            *location,
+            serde_json::json!({"artifactLocation": {"uri": "cluster"}, "region": {"startLine": 1}})
+        );
+    }
+
     /// Run with `GENERATE=1` to regenerate the schema.
     #[test]
     fn published_json_schema_is_current_and_matches_the_output() {

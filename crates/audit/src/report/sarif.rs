@@ -1,10 +1,7 @@
 //! SARIF 2.1.0 output for code scanners. Implements only the required subset of the standard; tests validate
 //! the output against the published schema.
 
-use fencedlock_catalog::findings::{
-    Rule, Severity, catalogue,
-    object::{FindingExemption, LocatedFinding},
-};
+use fencedlock_catalog::findings::{Rule, Severity, catalogue, object::LocatedFinding};
 use serde_json::{Value, json};
 
 use crate::assess::assessment::Assessment;
@@ -13,6 +10,12 @@ const SCHEMA: &str =
     "https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json";
 
 pub(crate) fn render(result: &Assessment) -> serde_json::Result<String> {
+    // Code scanning ignores SARIF's suppressions, and would show an excused finding as an open alert.
+    let open = result
+        .findings
+        .iter()
+        .filter(|found| found.excused.is_none());
+
     let log = json!({
         "$schema": SCHEMA,
         "version": "2.1.0",
@@ -23,7 +26,7 @@ pub(crate) fn render(result: &Assessment) -> serde_json::Result<String> {
                 "rules": catalogue::ALL.iter().map(|rule| descriptor(rule)).collect::<Vec<_>>(),
             }},
             "columnKind": "unicodeCodePoints",
-            "results": result.findings.iter().map(|found| sarif_result(found, result)).collect::<Vec<_>>(),
+            "results": open.map(|found| sarif_result(found, result)).collect::<Vec<_>>(),
         }],
     });
     serde_json::to_string_pretty(&log)
@@ -53,17 +56,13 @@ fn sarif_result(found: &LocatedFinding, assessment: &Assessment) -> Value {
         .position(|rule| rule.id == finding.rule.id);
     let object = found.object.to_string();
 
-    let mut location = json!({});
-    if found.place.line > 0 {
-        // Scanners expect a path in the repository, so standard input gets a placeholder.
-        let uri = if &*found.place.file == "-" {
-            "stdin".into()
-        } else {
-            uri(&found.place.file)
-        };
-        location["physicalLocation"] =
-            json!({"artifactLocation": {"uri": uri}, "region": {"startLine": found.place.line}});
-    }
+    // Code scanning rejects the whole file if one result has no path and line.
+    let uri = match &*found.place.file {
+        "" => "cluster".into(),
+        "-" => "stdin".into(),
+        file => uri(file),
+    };
+    let mut location = json!({"physicalLocation": {"artifactLocation": {"uri": uri}, "region": {"startLine": found.place.line.max(1)}}});
     if !object.is_empty() {
         location["logicalLocations"] = json!([{"fullyQualifiedName": object, "kind": "object"}]);
     }
@@ -86,19 +85,6 @@ fn sarif_result(found: &LocatedFinding, assessment: &Assessment) -> Value {
 
     if let Some(site) = assessment.site_of(found) {
         result["partialFingerprints"]["fencedlock/lock/v1"] = json!(site.id);
-    }
-
-    match &found.excused {
-        None => {}
-        Some(FindingExemption::Suppressed { reason, until }) => {
-            result["suppressions"] =
-                json!([{"kind": "inSource", "justification": format!("{reason} (until {until})")}]);
-        }
-        Some(FindingExemption::Known) => {
-            result["baselineState"] = json!("unchanged");
-            result["suppressions"] =
-                json!([{"kind": "external", "justification": "recorded in the baseline"}]);
-        }
     }
 
     result
