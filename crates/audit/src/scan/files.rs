@@ -98,6 +98,11 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
     summary
         .skipped
         .extend(discovered.unread_deployments(&directories));
+    summary.skipped.extend(render::unused_values(
+        &discovered.charts,
+        options.exclude,
+        &options.render,
+    ));
 
     summary.has_directories = !directories.is_empty();
     summary.read.manifest_files = manifest_files.len();

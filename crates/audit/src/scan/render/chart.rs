@@ -249,6 +249,12 @@ impl<'a> ChartCopy<'a> {
                 self.schema_references
                     .extend(reference.map(|reference| (path, reference)));
             } else {
+                if is_parsed_by_helm(&path) {
+                    self.repository
+                        .check_limits(&path)
+                        .map_err(|error| error.in_file(manifests::display_name(&path)))?;
+                }
+
                 self.has_archives |= path.extension().is_some_and(|extension| extension == "tgz");
                 // `fs::copy` would keep a read-only mode, and Chart.yaml may be rewritten.
                 fs::read(canonical)
@@ -259,6 +265,21 @@ impl<'a> ChartCopy<'a> {
 
         Ok(())
     }
+}
+
+/// Whether Helm reads a file of a chart as YAML. It only passes on the others, such as a ConfigMap's data.
+fn is_parsed_by_helm(path: &Path) -> bool {
+    [
+        "values.yaml",
+        "requirements.yaml",
+        "requirements.lock",
+        "Chart.lock",
+    ]
+    .iter()
+    .any(|name| path.ends_with(name))
+        || path
+            .components()
+            .any(|part| part.as_os_str() == "templates")
 }
 
 /// The first `$ref` that leaves a JSON schema.

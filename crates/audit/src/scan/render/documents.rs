@@ -3,7 +3,10 @@
 use serde_json::Value;
 
 use super::error::FileError;
-use crate::{manifests, manifests::Parsed};
+use crate::{
+    manifests,
+    manifests::{ParseProblem, Parsed},
+};
 
 /// Splits a tool's output or a manifest file into documents, each with its first line.
 pub(super) fn documents(text: &str) -> Vec<(u32, &str)> {
@@ -35,4 +38,17 @@ pub(super) fn parse_strictly(text: &str) -> Result<Vec<Value>, FileError> {
             Parsed::Problem(line, problem) => Err(FileError::Invalid { line, problem }),
         })
         .collect()
+}
+
+/// Fails if a document exceeds our limits. Helm and kustomize would expand it until they run out of memory.
+pub(super) fn check_limits(text: &str) -> Result<(), FileError> {
+    let mut parsed = documents(text)
+        .into_iter()
+        .flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
+    parsed.try_for_each(|parsed| match parsed {
+        Parsed::Problem(line, problem @ ParseProblem::OverLimit(_)) => {
+            Err(FileError::Invalid { line, problem })
+        }
+        _ => Ok(()),
+    })
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{
     chart::{Chart, ChartCopy},
-    documents::documents,
+    documents::{check_limits, documents},
     error::{RenderError, ToolError},
     rendered::{RenderContext, Rendered, directory_name},
     repository::read_text,
@@ -199,7 +199,9 @@ fn template(
         .map(|index| scratch.path().join(format!("values-{index}")))
         .collect();
     for (file, copied) in settings.values.iter().zip(&values) {
-        let text = read_text(file).map_err(|error| error.in_file(file.display()))?;
+        let text = read_text(file)
+            .and_then(|text| check_limits(&text).map(|()| text))
+            .map_err(|error| error.in_file(file.display()))?;
         std::fs::write(copied, text).map_err(RenderError::Copy)?;
         arguments.extend([OsStr::new("--values"), copied.as_os_str()]);
     }

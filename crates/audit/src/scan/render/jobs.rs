@@ -45,7 +45,7 @@ pub struct RenderOptions<'a> {
 #[derive(Clone, Debug)]
 pub struct ValuesFile {
     chart: Option<PathBuf>,
-    file: PathBuf,
+    pub(super) file: PathBuf,
 }
 
 impl FromStr for ValuesFile {
@@ -214,8 +214,18 @@ pub(in crate::scan) fn all(
         .collect())
 }
 
-fn canonical(path: &Path) -> PathBuf {
+pub(super) fn canonical(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+pub(super) fn without_subcharts(charts: &[PathBuf]) -> impl Iterator<Item = &PathBuf> {
+    charts.iter().filter(|chart| {
+        let parent = chart
+            .parent()
+            .filter(|parent| parent.ends_with("charts"))
+            .and_then(Path::parent);
+        !parent.is_some_and(|parent| charts.iter().any(|other| other == parent))
+    })
 }
 
 /// The renderings of all charts except subcharts: as configured, or else one for each destination, or else one
@@ -225,14 +235,7 @@ fn chart_settings<'a>(
     destinations: impl Fn(&Path) -> Vec<&'a Destination>,
     options: &RenderOptions<'_>,
 ) -> Result<Vec<ChartSettings>, ScanError> {
-    let is_subchart = |chart: &&PathBuf| {
-        let parent = chart
-            .parent()
-            .filter(|parent| parent.ends_with("charts"))
-            .and_then(Path::parent);
-        parent.is_some_and(|parent| charts.iter().any(|other| other == parent))
-    };
-    let charts: Vec<_> = charts.iter().filter(|chart| !is_subchart(chart)).collect();
+    let charts: Vec<_> = without_subcharts(charts).collect();
 
     let is_for = |values: &ValuesFile, chart: &Path| {
         values

@@ -10,7 +10,7 @@ use fencedlock_core::util::text::without_password;
 use serde_json::Value;
 
 use super::{
-    documents::parse_strictly,
+    documents::{check_limits, parse_strictly},
     error::FileError,
     repository::{Repository, join},
 };
@@ -39,6 +39,8 @@ pub(crate) struct Kustomization {
     pub(super) bases: Vec<PathBuf>,
     /// The canonical paths of all referenced files.
     pub files: Vec<PathBuf>,
+    /// The files other than `resources` that kustomize parses, such as patches.
+    pub(super) other_documents: Vec<PathBuf>,
     /// The references that must not be followed, each with the reason.
     pub(super) obstacles: Vec<String>,
 }
@@ -220,12 +222,10 @@ impl Walk<'_> {
             "openapi",
         ];
 
-        const FILES: &[&str] = &[
+        const DOCUMENTS: &[&str] = &[
             "path",
             "paths",
             "targetFilePath",
-            "env",
-            "envs",
             "crds",
             "configurations",
             "patchesStrategicMerge",
@@ -240,13 +240,26 @@ impl Walk<'_> {
             // A generator's file can have a key: `KEY=PATH`.
             let keyed = texts(object, "files")
                 .map(|entry| entry.split_once('=').map_or(entry, |(_, path)| path));
-            for reference in FILES
+            let data = keyed
+                .chain(texts(object, "env"))
+                .chain(texts(object, "envs"));
+            for reference in data.filter(|reference| !is_inline(reference)) {
+                self.resolve(directory, reference);
+            }
+
+            let (inline, files): (Vec<_>, Vec<_>) = DOCUMENTS
                 .iter()
                 .flat_map(|name| texts(object, name))
-                .chain(keyed)
-            {
-                if !is_inline(reference) {
-                    self.resolve(directory, reference);
+                .partition(|reference| is_inline(reference));
+            for reference in files {
+                let file = self.resolve(directory, reference);
+                self.found
+                    .other_documents
+                    .extend(file.map(|(path, _)| path));
+            }
+            for text in inline.into_iter().chain(texts(object, "patch")) {
+                if let Err(reason) = check_limits(text) {
+                    self.obstacle("an inline patch", reason);
                 }
             }
         }

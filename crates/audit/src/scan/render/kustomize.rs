@@ -202,6 +202,17 @@ fn build(
         "build"
     };
 
+    let resources = kustomization
+        .resources
+        .iter()
+        .map(|resource| &resource.path);
+    for file in resources.chain(&kustomization.other_documents) {
+        context
+            .repository
+            .check_limits(file)
+            .map_err(|error| error.in_file(manifests::display_name(file)))?;
+    }
+
     // An absolute path cannot be mistaken for a URL or an option.
     let absolute = context
         .repository

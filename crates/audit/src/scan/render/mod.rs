@@ -13,8 +13,10 @@ mod kustomize;
 mod rendered;
 mod repository;
 mod tool;
+mod unused_values;
 
 pub(crate) use helm::ChartSettings;
 pub(super) use jobs::{Discovered, all};
 pub use jobs::{RenderOptions, ValuesFile};
 pub(super) use rendered::Rendered;
+pub(super) use unused_values::unused_values;

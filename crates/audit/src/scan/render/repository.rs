@@ -10,7 +10,10 @@ use std::{
 use fencedlock_core::util::yaml;
 use serde_json::Value;
 
-use super::{documents::parse_strictly, error::FileError};
+use super::{
+    documents::{check_limits, parse_strictly},
+    error::FileError,
+};
 use crate::{encoding, manifests, manifests::limits};
 
 /// The canonical roots of the audited directories: each one's Git work tree or, without one, the current
@@ -70,6 +73,15 @@ impl Repository {
     /// Reads a file of the repository.
     pub(crate) fn read(&self, path: &Path) -> Result<String, FileError> {
         read_text(&self.resolve(path)?)
+    }
+
+    /// Fails if a YAML file of the repository exceeds our limits. Its other problems are left to the tool that reads it.
+    pub(super) fn check_limits(&self, path: &Path) -> Result<(), FileError> {
+        match self.read(path) {
+            Ok(text) => check_limits(&text),
+            Err(FileError::TooLarge) => Err(FileError::TooLarge),
+            Err(_) => Ok(()),
+        }
     }
 
     /// Reads a file of the repository that holds one YAML mapping.
