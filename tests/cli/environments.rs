@@ -4,7 +4,8 @@ use std::fs;
 
 use fencedlock_testkit::project::{Project, operator};
 
-const GATE: &str = "failOn: warning\nbaseline: known.json\n";
+/// These tests have no kubectl, so each new kustomization would fail the gate as unread.
+const GATE: &str = "failOn: warning\nbaseline: known.json\nseverities: {patch-not-applied: info}\n";
 
 /// A repository with one accepted election in `staging`.
 fn staging() -> Project {

@@ -11,6 +11,7 @@
     reason = "test code"
 )]
 
+mod baseline_changes;
 mod compat;
 mod constants;
 mod environments;

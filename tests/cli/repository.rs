@@ -296,6 +296,8 @@ fn baseline_and_errors_survive_a_corrected_namespace() {
     let project = Project::new(&[
         ("lock.yaml", &lock("ledger", "CorrectnessCritical")),
         ("web.yaml", &operator("web", "web")),
+        // Without kubectl, the new kustomization would fail the gate as unread.
+        (".fencedlock.yaml", "severities: {patch-not-applied: info}"),
     ]);
     project.run(&["--write-baseline", "known"]);
     project.write(

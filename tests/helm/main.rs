@@ -15,3 +15,4 @@ mod audit;
 mod baseline;
 mod chart;
 mod policies;
+mod unread;

@@ -21,7 +21,7 @@ use super::{
     cluster, coverage,
     lookup::{AuditOptions, DeclarationIndex, LookupKey},
     read::{AuditItem, Declared, LockObject, SpecAndStatus},
-    run_commands,
+    run_commands, since_baseline,
     verdicts::{assess_boundary, assess_lock, record_findings},
 };
 use crate::{
@@ -191,17 +191,21 @@ pub(super) fn finish(result: &mut Assessment, options: &AuditOptions) {
         .flat_map(|baseline| removed_critical_locks(baseline, &result.locks));
     result.findings.extend(removed);
 
+    let baseline = options
+        .baseline
+        .as_ref()
+        .map(Baseline::without_environments);
+    if let Some(baseline) = &baseline {
+        since_baseline::raise_new_unread_input(baseline, result);
+    }
+
     let total = result.findings.len();
     result
         .findings
         .retain_mut(|located| apply_severity(located, &options.severities));
     result.off = total - result.findings.len();
 
-    if let Some(mut baseline) = options
-        .baseline
-        .as_ref()
-        .map(Baseline::without_environments)
-    {
+    if let Some(mut baseline) = baseline {
         migrations::severities::raise_disabled_elections(
             &mut baseline,
             &result.findings,
@@ -216,7 +220,9 @@ pub(super) fn finish(result: &mut Assessment, options: &AuditOptions) {
 
         result.gone = baseline.gone(&result.findings).len();
         if !baseline.has_ended(options.now) {
+            since_baseline::lower_helpers_of_removed_locks(baseline, result);
             baseline.excuse(&mut result.findings);
+            since_baseline::reopen_expiring_locks(baseline, result);
         }
         result.findings.extend(outdated.filter_map(|mut located| {
             apply_severity(&mut located, &options.severities).then_some(located)

@@ -18,4 +18,5 @@ pub mod project;
 pub mod read;
 mod run_commands;
 mod shared_tables;
+pub(crate) mod since_baseline;
 mod verdicts;

@@ -37,6 +37,13 @@ pub struct Baseline {
     /// The findings, each once for every environment in which it occurs.
     #[serde(default)]
     pub findings: BTreeSet<BaselineEntry>,
+    /// The identities of the locks in source code that did not expire.
+    #[serde(
+        default,
+        rename = "withoutExpiry",
+        skip_serializing_if = "BTreeSet::is_empty"
+    )]
+    pub(crate) without_expiry: BTreeSet<String>,
     /// The path of the baseline file, used as the location of findings about the baseline.
     #[serde(skip)]
     pub file: Arc<str>,

@@ -44,7 +44,10 @@ impl Baseline {
     }
 
     /// The entries with the same rule, object and subject as `wanted`.
-    fn entries_about(&self, wanted: &BaselineEntry) -> impl Iterator<Item = &BaselineEntry> {
+    pub(crate) fn entries_about(
+        &self,
+        wanted: &BaselineEntry,
+    ) -> impl Iterator<Item = &BaselineEntry> {
         let first = wanted.without_severity();
         self.findings
             .range(first..)

@@ -6,7 +6,7 @@ use fencedlock_core::api::LockClass;
 
 use super::error::{BaselineError, ScanError};
 use crate::{
-    assess::assessment::Assessment,
+    assess::{assessment::Assessment, since_baseline::locks_without_expiry},
     baseline::{Baseline, BaselineLock, VERSION},
     encoding,
 };
@@ -51,6 +51,7 @@ pub fn write(path: &Path, result: &Assessment, paths: &[String]) -> Result<Basel
 
     let baseline = Baseline {
         until: read(path).ok().and_then(|old| old.until),
+        without_expiry: locks_without_expiry(&result.source.sites),
         ..Baseline::new(
             locks.collect(),
             &result.findings,
