@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_boundarys_stored_times_begin_and_end_problems() {
+    fn the_stored_times_of_a_boundary_begin_and_end_problems() {
         let now = "2027-01-15T00:00:00Z".parse().unwrap();
         let (critical, efficient) = ("CorrectnessCritical", "EfficiencyOnly");
         let cases = [
