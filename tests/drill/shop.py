@@ -11,7 +11,9 @@ import time
 import stores
 
 JOB, OWNER = os.environ["JOB"], os.urandom(8).hex()
-LOCK, CLAIM, PAYMENTS, ORDERS, TOTAL, EPOCH, FENCE, QUEUE = (f"{JOB}:{name}" for name in ["lock", "claim", "payments", "orders", "total", "epoch", "fence", "queue"])
+LOCK, CLAIM, PAYMENTS, ORDERS, TOTAL, EPOCH, FENCE, QUEUE = (
+    f"{JOB}:{name}" for name in ["lock", "claim", "payments", "orders", "total", "epoch", "fence", "queue"]
+)
 
 if "SENTINEL_URL" in os.environ:
     os.environ["STORE_URL"] = stores.Redis(os.environ["SENTINEL_URL"]).call("get", f"{JOB}:primary")

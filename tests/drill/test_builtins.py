@@ -104,7 +104,8 @@ def test_a_snapshot_of_postgres_undoes_migrations_and_keeps_the_original(postgre
     assert outcome(rig.drill(worker, "--yes", **options)) == "Failed"
 
     # Somebody gives the original its name back while the drill runs.
-    undo = f"psql -X '{postgres_server.url('postgres', 'postgres')}' -c 'drop database {database}' -c 'alter database {database}_before_drill rename to {database}'"
+    administrator = postgres_server.url("postgres", "postgres")
+    undo = f"psql -X '{administrator}' -c 'drop database {database}' -c 'alter database {database}_before_drill rename to {database}'"
     assert "dropped nothing" in str(rig.drill(["false"], "--yes", **options | {"expire": undo}))
 
     assert identity() == before
@@ -123,7 +124,8 @@ def test_sessions_ends_only_the_session_that_holds_the_lock(worker: str, expecte
 ETCD_WORKER = r"""
 call() { curl --silent --fail --noproxy '*' "$ETCD/v3/$1" -d "$2"; }
 lease=$(call lease/grant '{"TTL": 600}' | sed 's/.*"ID":"\([0-9]*\)".*/\1/')
-call kv/txn '{"compare": [{"key": "bG9jaw==", "target": "CREATE", "createRevision": 0}], "success": [{"requestPut": {"key": "bG9jaw==", "lease": '"$lease"'}}]}' | grep -q succeeded || exit 0
+call kv/txn '{"compare": [{"key": "bG9jaw==", "target": "CREATE", "createRevision": 0}],
+  "success": [{"requestPut": {"key": "bG9jaw==", "lease": '"$lease"'}}]}' | grep -q succeeded || exit 0
 call kv/range '{"key": "cGFpZA=="}' | grep -q kvs ||
   call kv/txn '{"compare": ['"${1:+{\"key\": \"bG9jaw==\", \"target\": \"LEASE\", \"lease\": $lease\}}"'], "success": [{"requestPut": {"key": "cGFpZA=="}}]}'
 call lease/revoke '{"ID": '"$lease"'}' || true

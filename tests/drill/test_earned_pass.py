@@ -81,7 +81,8 @@ def test_a_reset_that_drifts_is_no_damage(shop: Shop) -> None:
 
 def test_a_reset_that_stops_giving_work_is_no_pass(shop: Shop) -> None:
     """The first copy then never sends its write, while the second gets work from --change."""
-    reset = f'{shop.redis("del :total :queue:2")} && {shop.redis("set :orders 1")} && if [ "$({shop.redis("incr :resets")})" -le 4 ]; then {shop.redis("set :queue:1 1")}; fi'
+    request = f'if [ "$({shop.redis("incr :resets")})" -le 4 ]; then {shop.redis("set :queue:1 1")}; fi'
+    reset = f'{shop.redis("del :total :queue:2")} && {shop.redis("set :orders 1")} && {request}'
     change = f'{shop.redis("incr :orders")} && {shop.redis("set :queue:2 1")}'
 
     assert outcome(shop.drill("queued", reset=reset, fixed_input=None, change=change, check=shop.equal(":total", ":orders"))) == "WorkNotReset"
