@@ -49,7 +49,7 @@ GROUP_libraries := test-clients.all+test-clients.mysql
 GROUP_upgrades := test-clients.released+test-compat test-campaign.upgrade
 GROUP_faults := test-campaign.all test-campaign.detection test-campaign.routine test-differential.all+test-differential.detection
 GROUP_pods := e2e
-GROUP_release := site test-features test-benches test-install test-publish test-dist e2e.release
+GROUP_release := site test-features test-benches test-install test-static test-publish test-dist e2e.release
 
 ##@ Everyday commands
 
@@ -154,7 +154,7 @@ e2e: ## test the image and the chart with real pods; needs root, or a disposable
 
 ##@ Other suites
 
-.PHONY: test-fast test-scripts test-helm test-alerts test-gitops test-features test-benches test-install test-publish test-dist
+.PHONY: test-fast test-scripts test-helm test-alerts test-gitops test-features test-benches test-install test-static test-publish test-dist
 
 test-fast: ## run the tests that need only Rust
 	$(TEST) --no-fail-fast
@@ -186,6 +186,10 @@ test-benches: ## run every benchmark once at a tiny size, without optimisation; 
 test-install: ## from outside the checkout, run `cargo install --git` and build a worker with each Cargo feature
 	@hack/setup/deps.sh $@
 	hack/test/install.sh
+
+test-static: ## run the binary of `make install` by host name on another Debian release; needs root or user namespaces. PROFILE=fast does not optimise
+	@hack/setup/deps.sh $@
+	FENCEDLOCK_PROFILE=$(PROFILE) hack/test/static.sh
 
 test-publish: ## publish to a registry on the loopback address, and install from it on a real control plane
 	@hack/setup/deps.sh $@

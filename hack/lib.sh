@@ -68,6 +68,26 @@ conda_prefix() (
   echo "$prefix"
 )
 
+# Unpacks packages of a Debian release, and all that they depend on, through this machine's mirror. This apt shares no state with the machine's.
+# usage: unpack_debian RELEASE DIRECTORY PACKAGE…
+unpack_debian() {
+  local apt=$2.apt mirror package
+  # shellcheck disable=SC2016
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
+  [ -n "$mirror" ] || { echo "apt knows no Debian mirror: run apt-get update" && return 1; }
+
+  mkdir -p "$apt"/{lists,archives}/partial
+  touch "$apt/status"
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" > "$apt/sources.list"
+  local options=(--yes --quiet -o "Dir::State=$apt" -o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" -o "Dir::Log=$apt"
+    -o "Dir::Etc::SourceList=$apt/sources.list" -o Dir::Etc::SourceParts=- -o Acquire::Languages=none -o Debug::NoLocking=true)
+  apt-get "${options[@]}" update --error-on=any
+  apt-get "${options[@]}" install --download-only --no-install-recommends "${@:3}"
+
+  for package in "$apt"/archives/*.deb; do dpkg --extract "$package" "$2"; done
+  rm -r "$apt"
+}
+
 # Runs go without its download messages, and with the same settings everywhere, so that all builds share compiled packages.
 # Without inlining and debug information, Go compiles in two thirds of the time. The benchmarks set GO_OPTIMISE instead.
 # tests/clients/languages/go.py has the same settings.

@@ -20,15 +20,20 @@ case ${1:-$(uname -m)} in
 esac
 target=$machine-unknown-linux-gnu
 lacks() { echo "program: cannot build for $machine without $1. Run: $2" >&2; exit 3; }
-linker=()
+linker=() compiler=cc
 if [ "$machine" != "$(uname -m)" ]; then
   [ -d "$(rustc --print target-libdir --target "$target")" ] || lacks "its Rust standard library" "rustup target add $target"
-  command -v "$machine-linux-gnu-gcc" > /dev/null || lacks "$machine-linux-gnu-gcc" "apt-get install gcc-${machine//_/-}-linux-gnu"
-  linker=(--config "target.$target.linker='$machine-linux-gnu-gcc'")
+  compiler=$machine-linux-gnu-gcc
+  command -v "$compiler" > /dev/null || lacks "$compiler" "apt-get install gcc-${machine//_/-}-linux-gnu"
+  linker=(--config "target.$target.linker='$compiler'")
 fi
+# This refuses a C library that is too old before the long build begins.
+"$compiler" -fsyntax-only -Wall -Wextra -Werror hack/build/name_services.c
 
 # No path of this machine gets into the binary.
 export RUSTFLAGS="-C target-feature=+crt-static --remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=/cargo"
+# The linker is a C compiler, so it also compiles this file. Cargo does not track it: after an edit, touch src/main.rs.
+RUSTFLAGS+=" -C link-arg=hack/build/name_services.c"
 case ${FENCEDLOCK_PROFILE:-release} in
   release) profile=release directory=release duration='about 12 minutes' ;;
   dist) profile=release directory=release duration='half an hour or more' && optimise_whole_program ;;

@@ -29,6 +29,9 @@ mkdir "$work/program"
 tar --extract --file "$archive" --directory "$work/program"
 is "the program's version" "fencedlock $version" "$("$work/program/fencedlock" --version)"
 
+step "The program resolves host names on another system"
+FENCEDLOCK_PROGRAM=$work/program/fencedlock hack/test/static.sh
+
 step "init uses the published image if it finds no operator"
 cat > "$work/job.yaml" << 'J'
 apiVersion: batch/v1

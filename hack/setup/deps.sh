@@ -37,7 +37,7 @@ missing_packages() {
   local postgres="demo|postgres|$cluster|campaign|clients|differential|drill|benches" node='e2e|pods|dist'
   local mariadb="mysql|$cluster|clients|differential|drill|campaign\.(all|detection)|benches" gem
   require build-essential . has cc
-  require util-linux "$postgres|$node|mysql|redis|helm" has setpriv flock
+  require util-linux "$postgres|$node|mysql|redis|helm|static" has setpriv flock
   require procps "$node|test-(demo|postgres|redis|$cluster|benches)" has pgrep kill
   require openssl "$postgres|$node|mysql|redis" has openssl
   require postgresql "$postgres|e2e|pods" has_postgres
@@ -70,6 +70,7 @@ missing_packages() {
   require python3-etcd routine /usr/bin/python3 -c 'import etcd'
   require libfaketime campaign compgen -G '/usr/lib/*/faketime/libfaketime.so.1'
   require ripgrep 'bench\.audit|benches' has rg
+  require iproute2 static has ip ss
   # Only root can create the network namespaces that need these.
   if is_root; then
     require nftables campaign has nft
@@ -81,7 +82,7 @@ missing_packages() {
 missing_toolchains() {
   require Rust . has cargo
   require Go "(^| )tools|$lint|campaign|differential|e2e|dist|publish|test-(redis\.|clients|helm|gitops|$cluster|pods|benches)" has_go
-  require Python "$clients|$release|test-postgres|$cluster|campaign|differential|drill|site" has_python
+  require Python "$clients|$release|test-postgres|$cluster|campaign|differential|drill|site|static" has_python
   require Java "$clients|$release|postgres\.tools" has_version 25 javac --version
   require Maven "$clients|$release|postgres\.tools" has_version 3.10 mvn --batch-mode --version
   require Node.js "$clients|$release|site" has_version 26 node --version

@@ -15,25 +15,6 @@ esac
 prefix=$repository/.cache/mariadb-$version
 root=$prefix/root
 
-# Unpacks the packages and all that they depend on. This apt shares no state with the machine's.
-unpack() {
-  local apt=$prefix/apt mirror package
-  # shellcheck disable=SC2016
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
-  [ -n "$mirror" ] || { echo "apt knows no Debian mirror: run apt-get update" && return 1; }
-
-  mkdir -p "$apt"/{lists,archives}/partial
-  touch "$apt/status"
-  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $release main" > "$apt/sources.list"
-  local options=(--yes --quiet -o "Dir::State=$apt" -o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" -o "Dir::Log=$apt"
-    -o "Dir::Etc::SourceList=$apt/sources.list" -o Dir::Etc::SourceParts=- -o Acquire::Languages=none -o Debug::NoLocking=true)
-  apt-get "${options[@]}" update --error-on=any
-  apt-get "${options[@]}" install --download-only --no-install-recommends mariadb-server-core mariadb-client
-
-  for package in "$apt"/archives/*.deb; do dpkg --extract "$package" "$root"; done
-  rm -r "$apt"
-}
-
 # Replaces a binary by a script that starts it with the unpacked loader and libraries. usage: wrap PATH [LAST_OPTION]
 wrap() {
   local loader=("$root"/usr/lib/*-linux-gnu/ld-linux*)
@@ -45,7 +26,7 @@ wrap() {
 
 provide() {
   local program
-  unpack
+  unpack_debian "$release" "$root" mariadb-server-core mariadb-client
   mkdir "$prefix/bin"
   wrap usr/sbin/mariadbd "--basedir=$root/usr"
   for program in mariadb mariadb-dump mariadb-binlog my_print_defaults resolveip; do wrap "usr/bin/$program"; done
