@@ -12,14 +12,10 @@ use serde_json::Value;
 
 use super::{
     error::RenderError,
+    limits::ChartSize,
     repository::{Repository, join},
 };
 use crate::manifests;
-
-/// The limits on a chart with its dependencies.
-const MAX_FILES: usize = 20_000;
-const MAX_BYTES: u64 = 64 << 20;
-const MAX_DEPTH: usize = 32;
 
 const SCHEMA_FILE: &str = "values.schema.json";
 
@@ -118,8 +114,7 @@ fn is_chart_named(path: &Path, name: &str, repository: &Repository) -> bool {
 /// The copy of a chart.
 pub(super) struct ChartCopy<'a> {
     repository: &'a Repository,
-    files: usize,
-    bytes: u64,
+    size: ChartSize,
     /// Whether it includes a packaged chart, whose schema cannot be removed.
     pub(super) has_archives: bool,
     /// The directory of each copied chart, by its name.
@@ -138,8 +133,7 @@ impl<'a> ChartCopy<'a> {
     ) -> Result<Self, RenderError> {
         let mut copy = Self {
             repository,
-            files: 0,
-            bytes: 0,
+            size: ChartSize::default(),
             has_archives: false,
             sources: Vec::new(),
             targets: Vec::new(),
@@ -165,7 +159,7 @@ impl<'a> ChartCopy<'a> {
             .repository
             .resolve(&ignore_file)
             .map_or_else(|_| Gitignore::empty(), |_| Gitignore::new(ignore_file).0);
-        self.copy_directory(&chart.directory, target, &ignored, depth)?;
+        self.copy_directory(chart, &chart.directory, target, &ignored, depth)?;
 
         let mut available = Vec::new();
         for (index, entry) in chart.dependencies.iter().enumerate() {
@@ -199,6 +193,7 @@ impl<'a> ChartCopy<'a> {
 
     fn copy_directory(
         &mut self,
+        chart: &Chart,
         source: &Path,
         target: &Path,
         ignored: &Gitignore,
@@ -218,15 +213,8 @@ impl<'a> ChartCopy<'a> {
                 .resolve(&path)
                 .map_err(|error| error.in_file(manifests::display_name(&path)))?;
 
-            self.files += 1;
-            self.bytes += canonical.metadata().map_or(0, |metadata| metadata.len());
-            if self.files > MAX_FILES || self.bytes > MAX_BYTES || depth > MAX_DEPTH {
-                return Err(RenderError::ChartTooLarge {
-                    files: MAX_FILES,
-                    bytes: MAX_BYTES,
-                    depth: MAX_DEPTH,
-                });
-            }
+            let bytes = canonical.metadata().map_or(0, |metadata| metadata.len());
+            self.size.add(bytes, depth)?;
 
             if source.ends_with("charts") && path.join("Chart.yaml").exists() {
                 self.copy_chart(
@@ -235,7 +223,7 @@ impl<'a> ChartCopy<'a> {
                     depth + 1,
                 )?;
             } else if canonical.is_dir() {
-                self.copy_directory(&path, &target.join(name), ignored, depth + 1)?;
+                self.copy_directory(chart, &path, &target.join(name), ignored, depth + 1)?;
             } else if name.eq_ignore_ascii_case(SCHEMA_FILE) {
                 let schema = self
                     .repository
@@ -249,37 +237,23 @@ impl<'a> ChartCopy<'a> {
                 self.schema_references
                     .extend(reference.map(|reference| (path, reference)));
             } else {
-                if is_parsed_by_helm(&path) {
-                    self.repository
-                        .check_limits(&path)
-                        .map_err(|error| error.in_file(manifests::display_name(&path)))?;
-                }
+                let contents = fs::read(canonical).map_err(RenderError::Copy)?;
+                let inner = path.strip_prefix(&chart.directory).unwrap_or(&path);
+                let parts: Vec<_> = inner
+                    .iter()
+                    .map(|part| part.to_str().unwrap_or("?"))
+                    .collect();
+                self.size
+                    .check(&manifests::display_name(&path), &parts, &contents, depth)?;
 
                 self.has_archives |= path.extension().is_some_and(|extension| extension == "tgz");
                 // `fs::copy` would keep a read-only mode, and Chart.yaml may be rewritten.
-                fs::read(canonical)
-                    .and_then(|bytes| fs::write(target.join(name), bytes))
-                    .map_err(RenderError::Copy)?;
+                fs::write(target.join(name), contents).map_err(RenderError::Copy)?;
             }
         }
 
         Ok(())
     }
-}
-
-/// Whether Helm reads a file of a chart as YAML. It only passes on the others, such as a ConfigMap's data.
-fn is_parsed_by_helm(path: &Path) -> bool {
-    [
-        "values.yaml",
-        "requirements.yaml",
-        "requirements.lock",
-        "Chart.lock",
-    ]
-    .iter()
-    .any(|name| path.ends_with(name))
-        || path
-            .components()
-            .any(|part| part.as_os_str() == "templates")
 }
 
 /// The first `$ref` that leaves a JSON schema.

@@ -200,7 +200,7 @@ fn template(
         .collect();
     for (file, copied) in settings.values.iter().zip(&values) {
         let text = read_text(file)
-            .and_then(|text| check_limits(&text).map(|()| text))
+            .and_then(|text| check_limits(Ok(&text)).map(|()| text))
             .map_err(|error| error.in_file(file.display()))?;
         std::fs::write(copied, text).map_err(RenderError::Copy)?;
         arguments.extend([OsStr::new("--values"), copied.as_os_str()]);

@@ -258,7 +258,7 @@ impl Walk<'_> {
                     .extend(file.map(|(path, _)| path));
             }
             for text in inline.into_iter().chain(texts(object, "patch")) {
-                if let Err(reason) = check_limits(text) {
+                if let Err(reason) = check_limits(Ok(text)) {
                     self.obstacle("an inline patch", reason);
                 }
             }

@@ -7,7 +7,7 @@ use fencedlock_catalog::findings::object::SourceLocation;
 use serde_json::Value;
 
 use super::{
-    documents::documents,
+    documents::{check_limits, objects},
     error::RenderError,
     helm::merge,
     kustomization::{Kustomization, Resource},
@@ -17,7 +17,6 @@ use crate::{
     assess::{file_summary::UnreadKind, read::AuditItem},
     inventory::Release,
     manifests,
-    manifests::Parsed,
     scan::{
         document::{Destination, Extracted},
         unrendered,
@@ -47,10 +46,10 @@ pub(crate) fn render(
         line: 1,
         context: None,
     };
-    let members = members(&kustomization.resources, context);
+    let (members, within_limits) = members(&kustomization.resources, context);
     let mut extracted = Extracted::default();
 
-    let output = build(directory, kustomization, context);
+    let output = within_limits.and_then(|()| build(directory, kustomization, context));
     let built = output.is_ok().then_some(UnreadKind::Kustomization);
     let mut objects: Vec<_> = match output {
         Ok(output) => {
@@ -60,7 +59,8 @@ pub(crate) fn render(
                     value,
                 )
             };
-            objects(&output).map(|(_, value)| locate(value)).collect()
+            let built = objects(Ok(output)).found.into_iter();
+            built.map(|(_, value)| locate(value)).collect()
         }
         Err(reason) => {
             extracted.report(
@@ -202,14 +202,8 @@ fn build(
         "build"
     };
 
-    let resources = kustomization
-        .resources
-        .iter()
-        .map(|resource| &resource.path);
-    for file in resources.chain(&kustomization.other_documents) {
-        context
-            .repository
-            .check_limits(file)
+    for file in &kustomization.other_documents {
+        check_limits(context.repository.read(file))
             .map_err(|error| error.in_file(manifests::display_name(file)))?;
     }
 
@@ -221,19 +215,13 @@ fn build(
     Ok(tool.run(&[OsStr::new(command), absolute.as_os_str()])?)
 }
 
-fn objects(text: &str) -> impl Iterator<Item = (u32, Value)> {
-    let parsed = documents(text)
-        .into_iter()
-        .flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
-    // The traversal reports the problems of each manifest.
-    parsed.filter_map(|parsed| match parsed {
-        Parsed::Object(line, value) => value.is_object().then_some((line, value)),
-        Parsed::Problem(..) => None,
-    })
-}
-
-fn members(resources: &[Resource], context: &RenderContext<'_>) -> Vec<Member> {
+/// The objects of the resources, and an error if one of these exceeds our limits.
+fn members(
+    resources: &[Resource],
+    context: &RenderContext<'_>,
+) -> (Vec<Member>, Result<(), RenderError>) {
     let mut members = Vec::new();
+    let mut over_limit = None;
     for resource in resources {
         // With symbolic links, a reference can name a file differently from the traversal.
         let known = resource
@@ -243,7 +231,10 @@ fn members(resources: &[Resource], context: &RenderContext<'_>) -> Vec<Member> {
             .and_then(|path| context.names.get(&path).cloned());
         let file = known.unwrap_or_else(|| manifests::display_name(&resource.path));
 
-        for (line, value) in objects(&context.repository.read(&resource.path).unwrap_or_default()) {
+        let parsed = objects(context.repository.read(&resource.path));
+        over_limit = over_limit.or_else(|| Some(parsed.over_limit?.in_file(&file)));
+
+        for (line, value) in parsed.found {
             let name = format!("{}{}{}", resource.prefix, name(&value), resource.suffix);
             let place = SourceLocation {
                 file: file.clone(),
@@ -261,7 +252,8 @@ fn members(resources: &[Resource], context: &RenderContext<'_>) -> Vec<Member> {
         }
         member
     };
-    members.into_iter().map(in_namespace).collect()
+    let members = members.into_iter().map(in_namespace).collect();
+    (members, over_limit.map_or(Ok(()), Err))
 }
 
 fn name(value: &Value) -> &str {

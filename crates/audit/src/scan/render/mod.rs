@@ -1,7 +1,7 @@
 //! Renders local Helm charts and kustomizations with the user's tools, without network access.
 //!
-//! Start with `all`. `chart` and `kustomization` check what a tool would read, within the `repository`,
-//! before `tool` runs it. `helm` and `kustomize` attribute the output to its source files.
+//! Start with `all`. `chart` and `kustomization` check what a tool would read, within the `repository`
+//! and the `limits`, before `tool` runs it. `helm` and `kustomize` attribute the output to its source files.
 
 mod chart;
 mod documents;
@@ -10,6 +10,7 @@ mod helm;
 mod jobs;
 mod kustomization;
 mod kustomize;
+mod limits;
 mod rendered;
 mod repository;
 mod tool;

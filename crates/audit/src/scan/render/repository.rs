@@ -10,10 +10,7 @@ use std::{
 use fencedlock_core::util::yaml;
 use serde_json::Value;
 
-use super::{
-    documents::{check_limits, parse_strictly},
-    error::FileError,
-};
+use super::{documents::parse_strictly, error::FileError};
 use crate::{encoding, manifests, manifests::limits};
 
 /// The canonical roots of the audited directories: each one's Git work tree or, without one, the current
@@ -75,15 +72,6 @@ impl Repository {
         read_text(&self.resolve(path)?)
     }
 
-    /// Fails if a YAML file of the repository exceeds our limits. Its other problems are left to the tool that reads it.
-    pub(super) fn check_limits(&self, path: &Path) -> Result<(), FileError> {
-        match self.read(path) {
-            Ok(text) => check_limits(&text),
-            Err(FileError::TooLarge) => Err(FileError::TooLarge),
-            Err(_) => Ok(()),
-        }
-    }
-
     /// Reads a file of the repository that holds one YAML mapping.
     pub(super) fn read_mapping(&self, path: &Path) -> Result<Value, FileError> {
         parse_mapping(&self.read(path)?)
@@ -103,11 +91,15 @@ pub(super) fn read_text(path: &Path) -> Result<String, FileError> {
     let limit = limits::DOCUMENT_BYTES as u64;
     let mut bytes = Vec::new();
     File::open(path)?.take(limit + 1).read_to_end(&mut bytes)?;
+    decode(&bytes)
+}
 
+/// Decodes a file within the limit for a document.
+pub(super) fn decode(bytes: &[u8]) -> Result<String, FileError> {
     if bytes.len() > limits::DOCUMENT_BYTES {
         return Err(FileError::TooLarge);
     }
-    Ok(encoding::decode_string(&bytes)?)
+    Ok(encoding::decode_string(bytes)?)
 }
 
 /// Joins a reference to a directory, and resolves `..` where that does not change the meaning.
