@@ -7,7 +7,7 @@ source:
 - languages: [Python]
   call: '\.lock\('
   receiver: '(?i)redis|valkey'
-  arguments: '\A\s*(?:name=)?(?:f?"[^"]*"|f?''[^'']*''|[\w.]+)\s*(?:,\s*(?:blocking\w*|sleep|thread_local)=[^,]*)*,?\s*\z'
+  arguments: '\A\s*(?:name=)?(?:f?"[^"]*"|f?''[^'']*''|[^,=*\s][^,=*]*)\s*(?:,\s*(?:blocking\w*|sleep|thread_local)=[^,]*)*,?\s*\z'
   name: [name, key, 1]
   lock: Redis
   token: RandomOwnerId
