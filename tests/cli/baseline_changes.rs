@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use fencedlock_testkit::project::{Project, Report};
+use fencedlock_testkit::project::{Project, Report, deployment};
 use serde_json::Value;
 
 const BILLING: &str = "import redis\nclient = redis.Redis()\ndef bill():\n    with client.lock(\"billing\"):\n        run()\n";
@@ -54,6 +54,135 @@ fn a_new_helper_without_callers_fails() {
 
     project.write("locks.py", HELPER);
     assert_eq!(gate(&project).code, 1);
+
+    fs::remove_file(project.path("a.py")).unwrap();
+    assert_eq!(
+        gate(&project).code,
+        1,
+        "although a lock of its store is gone"
+    );
+}
+
+#[test]
+fn a_transaction_lock_that_outlasts_its_transaction_is_new() {
+    let code = "def bill():\n    db.execute('SELECT pg_advisory_xact_lock(7)')\n";
+
+    for settings in ["{}", "severities: {unclassified-source-lock: error}"] {
+        let project = Project::new(&[("a.py", code), (".fencedlock.yaml", settings)]);
+        project.write_baseline();
+        assert_eq!(gate(&project).code, 0, "{settings}");
+
+        project.replace("a.py", "_xact", "");
+        assert_eq!(gate(&project).code, 1, "{settings}");
+
+        project.write_baseline();
+        project.write("a.py", code);
+        assert_eq!(gate(&project).code, 0, "{settings}");
+    }
+}
+
+#[test]
+fn a_renamed_function_keeps_the_entry_of_its_unnamed_lock() {
+    let sync = "class Feeds:\n    def sync(self, feed):\n        with redis.lock(feed.url):\n            fetch(feed)\n";
+    let pull = sync.replace("sync", "pull");
+    let project = Project::new(&[("a.py", sync)]);
+    project.write_baseline();
+
+    for renamed in [&pull, &sync.replace("Feeds", "Sources")] {
+        project.write("a.py", renamed);
+        assert_eq!(gate(&project).new_findings(), [""; 0], "{renamed}");
+    }
+
+    let new_locks = [
+        format!("{sync}{pull}"),
+        format!("{pull}{}", sync.replace("sync", "poll")),
+        pull.replace("fetch", "charge"),
+        sync.replace("Feeds:", "Payouts:\n    account = 7"),
+        pull.replace("feed.url", "feed.owner"),
+        pull.replace("feed.url", "feed.url, timeout=5"),
+    ];
+    for code in new_locks {
+        project.write("a.py", &code);
+        assert_eq!(gate(&project).code, 1, "{code}");
+    }
+}
+
+#[test]
+fn a_folder_passes_without_the_constant_that_names_its_lock() {
+    for name in ["BILLING", "names.BILLING", "'job:' + BILLING"] {
+        let code = format!(
+            "from common import names\nfrom common.names import BILLING\n{}",
+            BILLING.replace("\"billing\"", name)
+        );
+        let project = Project::new(&[
+            ("common/names.py", "BILLING = 'billing-run'\nMAIL = 'mail'"),
+            ("billing/a.py", &code),
+        ]);
+        project.write_baseline();
+        let code_of = |path| {
+            let flags = ["--baseline", "known.json", "--fail-on", "warning"];
+            project.audit_of(path, &flags).code
+        };
+
+        project.replace("billing/a.py", "run()", "work()");
+        assert_eq!(code_of("billing"), 0, "{name}");
+
+        project.write("copy/a.py", &code);
+        assert_eq!(code_of("copy"), 1, "{name}");
+
+        for changed in [
+            code.replace("BILLING", "MAIL"),
+            code.replace("BILLING)", "BILLING, timeout=5)"),
+        ] {
+            project.write("billing/a.py", &changed);
+            assert_eq!(code_of("billing"), 1, "{changed}");
+        }
+    }
+}
+
+#[test]
+fn a_file_that_is_no_longer_read_fails_until_the_baseline_lists_it() {
+    let job = "redlock.acquire(['a'], 5);\n";
+    let manifest = deployment("web", 1, "image: web");
+    let utf16 = |text: &str| text.chars().flat_map(|c| [c, '\0']).collect::<String>();
+
+    let cases = [
+        ("plain.py", "#\n".repeat(3 << 20)),
+        ("plain.py", utf16(BILLING)),
+        ("a.py", format!("import pytest\n{BILLING}")),
+        ("jobs/a.js", job.replace('\n', "").repeat(1000)),
+        (".gitignore", "jobs/".to_owned()),
+        ("web.yaml", utf16(&manifest)),
+        ("web.yaml", format!("{manifest}  - [")),
+        ("web.yaml", format!("{manifest}{{{{ if }}}}")),
+    ];
+    for (file, text) in cases {
+        let project = Project::new(&[
+            ("a.py", BILLING),
+            ("plain.py", "run()"),
+            ("jobs/a.js", job),
+            ("web.yaml", &manifest),
+        ]);
+        project.write_baseline();
+
+        project.write(file, &text);
+        assert_eq!(gate(&project).code, 1, "{file}: {:.40}", text);
+
+        project.write_baseline();
+        assert_eq!(gate(&project).code, 0, "{file}: {:.40}", text);
+    }
+}
+
+#[test]
+fn new_files_that_the_audit_skips_on_purpose_pass() {
+    let project = Project::new(&[("a.py", BILLING)]);
+    project.write_baseline();
+
+    project.write("run.sh", "true");
+    project.write("checks.py", "import pytest");
+    project.write("tests/b.py", BILLING);
+    project.write("bundle.js", &"run();".repeat(5000));
+    assert_eq!(gate(&project).new_findings(), [""; 0]);
 }
 
 #[test]

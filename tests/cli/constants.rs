@@ -102,3 +102,71 @@ fn a_prefix_with_the_same_unresolved_constant_is_the_same_lock() {
         assert_eq!(project.audit(&[]).code, 0, "{shared}");
     }
 }
+
+#[test]
+fn a_member_of_another_module_is_a_new_lock() {
+    let script = |header: &str, function: &str, name: &str| {
+        format!("{header}\nfunction {function}() {{\n  redlock.acquire([{name}], 5);\n}}\n")
+    };
+    let python = [
+        (
+            "from django.conf import settings",
+            "from mailer.conf import settings",
+            1,
+        ),
+        (
+            "from .conf import settings",
+            "from .conf import settings",
+            1,
+        ),
+        (
+            "from django.conf import settings",
+            "from django.conf import (\n    settings,\n)",
+            0,
+        ),
+        (
+            "from .conf import settings",
+            "from billing.conf import settings",
+            0,
+        ),
+    ];
+    let typescript = [
+        (
+            "import { settings } from './conf';",
+            "import { settings } from './conf';",
+            1,
+        ),
+        (
+            "import settings from 'a';",
+            "const settings = require('b');",
+            1,
+        ),
+        (
+            "import { settings } from './conf';",
+            "import {\n  settings,\n} from '../billing/conf';",
+            0,
+        ),
+        (
+            "import { settings } from './conf';",
+            "import { settings } from '@/billing/conf';",
+            0,
+        ),
+    ];
+
+    let languages: [(_, fn(&str, &str, &str) -> String, _); 2] =
+        [("py", job, python), ("ts", script, typescript)];
+    for (extension, code, cases) in languages {
+        for (first, second, expected) in cases {
+            let name = "'job:' + settings.QUEUE";
+            let project = Project::new(&[GATE]);
+            project.write(
+                &format!("billing/a.{extension}"),
+                &code(first, "bill", name),
+            );
+            project.write_baseline();
+
+            project.write(&format!("mail/b.{extension}"), &code(second, "send", name));
+            assert_eq!(project.audit(&[]).code, expected, "{first}, {second}");
+        }
+    }
+}

@@ -82,6 +82,43 @@ fn a_folder_is_recognized_from_another_directory() {
 }
 
 #[test]
+fn a_baseline_that_was_written_in_one_folder_counts_in_no_other() {
+    for (has_git, file) in [
+        (true, "app.yaml"),
+        (false, "app.yaml"),
+        (true, "apps/app.yaml"),
+    ] {
+        let project = Project::new(&[]);
+        if !has_git {
+            fs::remove_dir(project.path(".git")).unwrap();
+        }
+        for folder in ["staging", "prod"] {
+            project.write(&format!("{folder}/{file}"), &operator("kiln", "kiln"));
+        }
+
+        let run = |directory: &str, flags: [&str; 2]| {
+            let mut command = project.command(env!("CARGO_BIN_EXE_fencedlock"));
+            command.current_dir(project.path(directory));
+            command
+                .args(["audit", ".", "--fail-on=warning"])
+                .args(flags);
+            command.output().unwrap().status.code().unwrap()
+        };
+        let codes = |baseline| ["staging", "prod"].map(|own| run(own, ["--baseline", baseline]));
+
+        run("staging", ["--write-baseline", "known.json"]);
+        assert_eq!(codes("../staging/known.json"), [0, 1], "{has_git} {file}");
+
+        fs::rename(
+            project.path("staging/known.json"),
+            project.path("known.json"),
+        )
+        .unwrap();
+        assert_eq!(codes("../known.json"), [0, 1], "{has_git} {file}");
+    }
+}
+
+#[test]
 fn a_base_passes_without_the_overlay_that_sets_its_namespace() {
     let overlay = |name: &str| format!("namespace: {name}\nnamePrefix: eu-\nresources: [../base]");
     let project = Project::new(&[

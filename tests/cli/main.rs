@@ -14,6 +14,7 @@
 mod baseline_changes;
 mod compat;
 mod constants;
+mod constructors;
 mod environments;
 mod fencing_off;
 mod gate;
@@ -22,6 +23,7 @@ mod locks;
 mod new_risks;
 mod register;
 mod repository;
+mod suppressions;
 
 #[test]
 fn command_output_matches_the_documentation() {

@@ -33,5 +33,5 @@ fn other_values_are_new_but_a_renamed_file_or_chart_is_not() {
 
     fs::rename(project.path("kiln"), project.path("chart")).unwrap();
     fs::rename(absolute, project.path("preview.yaml")).unwrap();
-    assert_eq!(code("preview.yaml"), 0);
+    assert_eq!((code("preview.yaml"), code("prod.yaml")), (0, 1));
 }

@@ -171,3 +171,96 @@ fn data_that_a_tool_only_passes_on_has_no_limit_of_yaml() {
     ]);
     assert_eq!(project.audit(&[]).unread(), "");
 }
+
+#[test]
+fn a_chart_that_was_unread_with_other_values_fails_the_gate() {
+    let template = format!(
+        "# {{{{ required \"set the tier\" .Values.tier }}}}\n{}",
+        web()
+    );
+    let project = with_tools(&[
+        ("chart/Chart.yaml", CHART),
+        ("chart/templates/web.yaml", &template),
+        ("prod.yaml", "tier: prod"),
+        (
+            ".fencedlock.yaml",
+            "charts: [{path: chart}, {path: chart, values: [prod.yaml]}]",
+        ),
+    ]);
+    project.write_baseline();
+    assert_eq!(gate(&project), 0);
+
+    project.write("prod.yaml", "{}");
+    assert_eq!(gate(&project), 1);
+}
+
+#[test]
+fn only_the_charts_own_folder_of_templates_has_the_limits_of_yaml() {
+    let project = with_tools(&[
+        ("templates/chart/Chart.yaml", CHART),
+        ("templates/chart/files/data.txt", &aliases(6)),
+        ("templates/chart/files/templates/data.txt", &aliases(6)),
+    ]);
+    assert_eq!(project.audit(&[]).unread(), "");
+}
+
+/// A packaged chart with one more file.
+fn package(name: &str, file: &str, contents: &[u8]) -> Vec<u8> {
+    let packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    let mut archive = tar::Builder::new(packed);
+
+    let chart = CHART.replace("web", name);
+    for (file, contents) in [("Chart.yaml", chart.as_bytes()), (file, contents)] {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(contents.len() as u64);
+        archive
+            .append_data(&mut header, format!("{name}/{file}"), contents)
+            .unwrap();
+    }
+
+    archive.into_inner().unwrap().finish().unwrap()
+}
+
+#[test]
+fn helm_gets_no_package_beyond_our_limits() {
+    let (small, large) = (aliases(2).into_bytes(), aliases(6).into_bytes());
+    let nested = package("inner", "values.yaml", &large);
+    let cases = [
+        ("values.yaml", &small, None),
+        ("files/data.txt", &large, None),
+        ("values.yaml", &large, Some("aliases exceed the limit")),
+        ("templates/a.yaml", &large, Some("aliases exceed the limit")),
+        (
+            "charts/inner/values.yaml",
+            &large,
+            Some("aliases exceed the limit"),
+        ),
+        (
+            "charts/inner-0.1.0.tgz",
+            &nested,
+            Some("aliases exceed the limit"),
+        ),
+        ("files/data.txt", &vec![0; 65 << 20], Some("64 MiB")),
+    ];
+
+    for (file, contents, refusal) in cases {
+        let project = with_tools(&[("Chart.yaml", CHART), ("charts/db-0.1.0.tgz", "")]);
+        fs::write(
+            project.path("charts/db-0.1.0.tgz"),
+            package("db", file, contents),
+        )
+        .unwrap();
+
+        let report = project.audit(&[]);
+        let unread = report.unread();
+        assert_eq!(
+            report.json["read"]["charts"],
+            usize::from(refusal.is_none()),
+            "{file}: {unread}"
+        );
+        assert!(
+            unread.contains(refusal.unwrap_or_default()),
+            "{file}: {unread}"
+        );
+    }
+}

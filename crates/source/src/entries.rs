@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::{
     identity::{self, Subject},
     label::tidy,
-    migrations::CallReference,
+    migrations::{CallReference, without_repetition},
     site::LockSite,
 };
 
@@ -71,7 +71,12 @@ impl<'a> LockIndex<'a> {
     pub fn by_identity(&self, entry: &str) -> Matches<'a> {
         match self.identities.get(entry) {
             Some(identity) => [*identity].into(),
-            None => self.aliases.get(entry).cloned().unwrap_or_default(),
+            None => self
+                .aliases
+                .get(entry)
+                .or_else(|| self.aliases.get(&without_repetition(entry)?))
+                .cloned()
+                .unwrap_or_default(),
         }
     }
 

@@ -62,7 +62,54 @@ impl SourceText<'_> {
             .collect()
     }
 
-    /// The end of the lines after `from` that are indented more than the line at `start`.
+    /// The function around `at`, or from an annotation there to the end of its function.
+    pub(super) fn function_range(&self, at: usize) -> Option<Range<usize>> {
+        let annotated = self.annotated_function(at);
+        let name = annotated.or_else(|| self.scope(at).definitions.into_iter().next())?;
+        Some(self.line_start(at.min(name.start))..self.function(&name).body.end)
+    }
+
+    /// The class around `at`. Go has none, and only names a type in each method.
+    pub(super) fn class_range(&self, at: usize) -> Option<Range<usize>> {
+        let scope = self.scope(at);
+        let line = scope.owner_line;
+        (scope.owner.is_some() && self.language != Language::Go)
+            .then(|| line.start..self.block_end(line.start, line.end))
+    }
+
+    /// The constructor that is generated from the fields of the class around `at`, as for a dataclass or by Lombok.
+    pub(super) fn generated_constructor(&self, at: usize) -> Option<Function> {
+        static PYTHON: LazyRegex = LazyLock::new(|| compile(r"^ +\w+: .*"));
+        static JAVA: LazyRegex =
+            LazyLock::new(|| compile(r"^\s+(?:private |protected )?final [^=(\n]+;"));
+
+        let field = match self.language {
+            Language::Python => PYTHON.as_ref()?,
+            Language::Java => JAVA.as_ref()?,
+            _ => return None,
+        };
+
+        let class = self.class_range(at)?;
+        let fields = field
+            .find_iter(&self.bare[class.clone()])
+            .map(|found| class.start + found.start()..class.start + found.end())
+            .filter(|field| {
+                let parent = self.enclosing_lines(field.end).nth(1);
+                parent.is_some_and(|line| line.start == class.start)
+            });
+        let parameters = fields
+            .enumerate()
+            .filter_map(|(index, field)| self.parameter(&self.text(field), Some(index)));
+
+        Some(Function {
+            at: class.start,
+            parameters: parameters.collect(),
+            body: class.start..class.start,
+            ..Function::default()
+        })
+    }
+
+    /// The end of the lines after    /// The end of the lines after `from` that are indented more than the line at `start`.
     fn block_end(&self, start: usize, from: usize) -> usize {
         let indentation = |line: &[u8]| {
             line.iter()

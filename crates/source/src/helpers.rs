@@ -125,6 +125,15 @@ impl Helper {
         })
     }
 
+    /// The name for `wrappers`. A constructor is called through its class.
+    pub(super) fn called_as(&self) -> String {
+        match &self.owner {
+            Some(owner) if self.name == "initialize" => format!("{owner}.new"),
+            Some(owner) if is_constructor(&self.function, owner) => owner.clone(),
+            _ => self.name.clone(),
+        }
+    }
+
     /// Its file, and the offset of its name.
     pub(super) const fn place(&self) -> (FileId, usize) {
         (self.file, self.function.at)
@@ -229,17 +238,21 @@ fn depends_on_parameter(function: &Function, name: &NameTemplate) -> bool {
 
 /// Whether a method belongs to an object that stands for one lock.
 fn is_keyed_by_constructor(method: &Function, owner: &str, name: &NameTemplate) -> bool {
-    let is_constructor = [
+    let has_own_key = depends_on_parameter(method, name) || has_key(method);
+    method.name.ends_with("enter__")
+        || names::is_lock_type(owner)
+            && (is_constructor(method, owner) || !has_own_key && !name_is_fixed(name))
+}
+
+fn is_constructor(method: &Function, owner: &str) -> bool {
+    [
         "__init__",
         "initialize",
         "constructor",
         "__construct",
         owner,
     ]
-    .contains(&&*method.name);
-    let has_own_key = depends_on_parameter(method, name) || has_key(method);
-    method.name.ends_with("enter__")
-        || names::is_lock_type(owner) && (is_constructor || !has_own_key && !name_is_fixed(name))
+    .contains(&&*method.name)
 }
 
 fn name_is_fixed(name: &NameTemplate) -> bool {

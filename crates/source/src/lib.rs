@@ -6,12 +6,12 @@
 //! for a helper, and `scripts` the calls that run a Lua script. The mentions that remain are `possible` locks.
 //! The project's `settings` confirm or dismiss any of these.
 //!
-//! `sites` describes each result as a `site`, with its `identity`, its `expiry` and its `faults`. `fencing` says
+//! `sites` describes each result as a `site`, with its `identity`, `expiry`, `faults` and `suppressions`. `fencing` says
 //! whether it can be fenced, from its `api` and the `clients` among its imports and `dependencies`. `entries`
 //! matches baselines and annotations. `migrations` has their earlier form, which uses a `label`.
 //!
 //! `files` selects the files, `lexer` finds comments and strings, `syntax` finds arguments and scopes,
-//! `function` finds parameters and bodies, and `declarations` and `lookup` find the types and values of names.
+//! `function` finds parameters and bodies, and `declarations`, `imports` and `lookup` find the types and values of names.
 
 mod api;
 mod aspects;
@@ -29,6 +29,7 @@ pub mod files;
 mod function;
 mod helpers;
 mod identity;
+mod imports;
 mod label;
 mod lexer;
 mod lookup;
@@ -44,6 +45,7 @@ mod scripts;
 mod settings;
 mod site;
 mod sites;
+mod suppressions;
 mod syntax;
 mod template;
 #[cfg(test)]

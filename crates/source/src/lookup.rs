@@ -9,6 +9,7 @@ use memchr::memmem;
 use super::{
     codebase::{ClassId, ClassIndex, Codebase, FileId, remembered},
     function::Function,
+    imports::Module,
     label::MAX_OCCURRENCES,
     lexer::{SourceText, is_word},
     names,
@@ -61,6 +62,8 @@ pub(super) enum Origin {
     Definition(FileId, usize),
     /// The module from which it is imported, followed by its name.
     Import(String),
+    /// Its path, such as `settings.QUEUE`, and the module from which the first part of that is imported.
+    Member(String, Module),
     /// The file that uses it, if nothing else is known.
     User(FileId),
 }
@@ -350,7 +353,7 @@ impl Codebase<'_> {
         values
     }
 
-    /// The origin of a constant. A qualifier needs none to tell it from others, unless that is an alias.
+    /// The origin of a constant. A qualifier that the file does not import needs none to tell it from others.
     pub(super) fn origin_of(&self, file: FileId, at: usize, path: &str) -> Option<Origin> {
         let (text, reference) = (self.text(file), Reference::parse(path)?);
         if let Some(value) = self.own_values(file, at, &reference).first() {
@@ -363,8 +366,12 @@ impl Codebase<'_> {
             return Some(Origin::User(file));
         }
 
-        let is_local = reference.qualifier.is_none() && self.mentions(file, reference.name);
-        is_local.then(|| {
+        if reference.qualifier.is_some() {
+            let module = text.module_of(path.split(['.', ':']).next()?, &self.files[file].name)?;
+            return Some(Origin::Member(path.to_owned(), module));
+        }
+
+        self.mentions(file, reference.name).then(|| {
             text.import_of(reference.name)
                 .map_or(Origin::User(file), Origin::Import)
         })

@@ -42,3 +42,22 @@ pub(super) fn legacy_name(codebase: &Codebase<'_>, file: FileId, found: &Match) 
     let stem = file.split('.').next()?;
     Some(format!("in_{}", names::words(stem).join("_")))
 }
+
+/// The present form of a stored identity in which a field's prefix or suffix is repeated, as in `Redis:a:a:a:a:{}`.
+pub(super) fn without_repetition(identity: &str) -> Option<String> {
+    const MIN_REPETITIONS: usize = 4;
+
+    fn once(text: &str) -> &str {
+        let mut starts = text.char_indices().skip(1).map(|(end, _)| &text[..end]);
+        starts
+            .find(|start| text.starts_with(&start.repeat(MIN_REPETITIONS)))
+            .unwrap_or(text)
+    }
+
+    // A long identity was shortened, and may have lost its variable.
+    let (store, name) = identity.split_once(':')?;
+    let (prefix, suffix) = name.split_once("{}").unwrap_or((name, ""));
+
+    let is_repeated = once(prefix) != prefix || once(suffix) != suffix;
+    is_repeated.then(|| format!("{store}:{}{{}}{}", once(prefix), once(suffix)))
+}

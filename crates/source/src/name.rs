@@ -472,6 +472,11 @@ impl<'a> Evaluator<'a> {
         }
 
         let own = self.codebase.own_values(file, at, &reference);
+        // In `this.name = "poll:" + name`, the last name is a parameter of the constructor.
+        if own.iter().any(|value| value.contains(&at)) && !reference.is_constant() {
+            return NameTemplate::at_run_time(path);
+        }
+
         if !own.is_empty() {
             // Two files can read a constant with the same name from different settings.
             let is_setting = reference.qualifier.is_none()

@@ -6,7 +6,7 @@ use std::{
     ops::Range,
 };
 
-use fencedlock_catalog::findings::object::SourceLocation;
+use fencedlock_catalog::{findings::object::SourceLocation, systems::catalog};
 use fencedlock_core::util::text::normalized;
 
 use super::{
@@ -44,8 +44,8 @@ pub struct PossibleLock {
     pub kind: PossibleKind,
     /// The store, or `unknown`.
     pub(super) store: String,
-    /// Whether an argument may name the lock.
-    pub(super) has_arguments: bool,
+    /// The value of `name` in its entry of `wrappers`, if it needs one.
+    pub(super) name_argument: Option<String>,
     pub(super) weight: i32,
     pub sites: Vec<PossibleSite>,
 }
@@ -73,11 +73,8 @@ impl PossibleLock {
         match self.kind {
             PossibleKind::Dependency => format!("{{call: FUNCTION, lock: {}}}", self.store),
             PossibleKind::Call => {
-                let name = if self.has_arguments {
-                    ""
-                } else {
-                    ", name: false"
-                };
+                let name = self.name_argument.as_ref();
+                let name = name.map_or_default(|argument| format!(", name: {argument}"));
                 format!("{{call: {}, lock: {}{name}}}", self.dismissal(), self.store)
             }
         }
@@ -149,17 +146,20 @@ impl Explained {
     }
 }
 
-/// All possible locks, the most likely first. `from_patterns` are those that a pattern suggests.
+/// All possible locks, the most likely first. `constructors` are the classes that receive the name of a lock, and
+/// `from_patterns` the calls that a pattern suggests.
 pub(super) fn rank<'a>(
     codebase: &'a Codebase<'a>,
     explained: &Explained,
+    constructors: Vec<PossibleLock>,
     from_patterns: Vec<PossibleLock>,
     dependencies: &[DependencyFile],
     settings: &Settings<'_>,
 ) -> Vec<PossibleLock> {
     let mut by_name: BTreeMap<String, PossibleLock> = BTreeMap::new();
-    let all = calls(codebase, explained, settings)
+    let all = constructors
         .into_iter()
+        .chain(calls(codebase, explained, settings))
         .chain(from_patterns);
     for found in all.chain(unexplained_dependencies(codebase, explained, dependencies)) {
         if let Some(known) = by_name.get_mut(&found.name) {
@@ -216,6 +216,7 @@ fn calls<'a>(
     let mut found: Vec<_> = all()
         .filter(|(_, mention)| mention.arguments.is_some() && weigh(mention) >= MIN_WEIGHT)
         .filter(|(file, mention)| !explained.covers(codebase, *file, mention))
+        .filter(|(file, mention)| !constructs_library(codebase, *file, mention))
         .filter(|(file, mention)| !settings.dismisses_call(codebase.text(*file), mention.end))
         .collect();
     found.sort_by_key(|(_, mention)| Reverse(weigh(mention)));
@@ -231,6 +232,29 @@ fn calls<'a>(
     };
 
     found.into_iter().enumerate().map(describe).collect()
+}
+
+/// Whether a call constructs the client of a known library, as `new Redlock(…)` and `Redlock::Client.new(…)` do. It
+/// receives servers, and no name.
+fn constructs_library(codebase: &Codebase<'_>, file: FileId, mention: &Mention) -> bool {
+    let class = match &mention.receiver {
+        Some(class) if ["new", "create"].contains(&&*normalized(&mention.function)) => class,
+        _ if mention.function.starts_with(char::is_uppercase) => &mention.function,
+        _ => return false,
+    };
+
+    let name = normalized(class);
+    let name = name.trim_start_matches("aio");
+    let mut libraries = catalog().source_patterns().map(|(library, _)| library);
+    let is_own = || {
+        let declaration = format!("class {class}");
+        let files = codebase.files_with(file, class);
+        files
+            .iter()
+            .any(|own| codebase.mentions(*own, &declaration))
+    };
+
+    libraries.any(|library| !library.contains(' ') && normalized(library) == name) && !is_own()
 }
 
 /// Describes a call as a possible lock. `derives_name` also evaluates the lock's name, which is expensive.
@@ -256,7 +280,10 @@ fn describe_call<'a>(
         name: mention.call.clone(),
         kind: PossibleKind::Call,
         store: store_in(&mention.call).to_owned(),
-        has_arguments: !text.split(arguments, b',').is_empty(),
+        name_argument: text
+            .split(arguments, b',')
+            .is_empty()
+            .then(|| "false".to_owned()),
         weight,
         sites: vec![PossibleSite {
             place,
@@ -316,7 +343,7 @@ fn unexplained_dependencies(
                 name: name.clone(),
                 kind: PossibleKind::Dependency,
                 store: store_in(name).to_owned(),
-                has_arguments: true,
+                name_argument: None,
                 weight: DEPENDENCY_WEIGHT,
                 sites: vec![PossibleSite {
                     place,

@@ -6,12 +6,8 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use fencedlock_catalog::{
-    findings::{AuditFinding, suppress, suppress::Suppression},
-    systems::Language,
-};
+use fencedlock_catalog::systems::Language;
 use regex::bytes::{Captures, Regex};
-use serde_json::Map;
 
 use super::{
     lexer::{IN_STRING, SourceText, is_word},
@@ -263,34 +259,5 @@ impl SourceText<'_> {
                         && !block.is_some_and(|line| is_match(&ON_ERROR, &self.bare[line]))
                 }
             })
-    }
-
-    /// Reads the suppressions in the comments on a line and directly above it.
-    pub(super) fn suppressions(&self, at: usize) -> (Vec<Suppression>, Vec<AuditFinding>) {
-        let mut start = self.line_start(at);
-        while let Some(above) = start.checked_sub(1).map(|end| self.line_start(end)..end)
-            && self.code[above.clone()].trim_ascii().is_empty()
-            && !self.raw[above.clone()].trim_ascii().is_empty()
-        {
-            start = above.start;
-        }
-
-        let mut comments = Map::new();
-        let lines = &self.raw[start..self.line_end(at)];
-        for found in memchr::memmem::find_iter(lines, suppress::PREFIX).map(|found| start + found) {
-            if self.code[found] == b' ' {
-                let comment = lossy(&self.raw[found..self.line_end(found)]);
-                let (name, value) = comment.split_once(':').unwrap_or((&comment, ""));
-                let value = value
-                    .trim_end()
-                    .trim_end_matches("*/")
-                    .trim_end_matches("-->")
-                    .trim()
-                    .trim_matches('"');
-                comments.insert(name.trim().to_owned(), value.into());
-            }
-        }
-
-        suppress::read(Some(&comments))
     }
 }

@@ -1,12 +1,12 @@
 //! A call that takes a lock, and its findings.
 
-use std::time::Duration;
+use std::{collections::HashSet, time::Duration};
 
 use fencedlock_catalog::{
     findings::{
         AuditFinding, Severity, catalogue as rule,
         object::{LocatedFinding, ObjectId, SourceLocation},
-        suppress::Suppression,
+        suppress::{self, Suppression},
     },
     systems::Language,
 };
@@ -18,6 +18,7 @@ use super::{
     identity::{Alternative, Subject},
     migrations::CallReference,
     possible::PossibleLock,
+    suppressions::SuppressionComment,
 };
 
 /// The locks in a repository's source code.
@@ -33,6 +34,35 @@ pub struct SourceLocks {
     /// The findings for the entries of `wrappers` and `notLocks` that match nothing, and for the entries of
     /// annotations that match several locks.
     pub entry_findings: Vec<LocatedFinding>,
+    /// All suppressions, whether or not they belong to a call.
+    pub(super) comments: Vec<SuppressionComment>,
+}
+
+impl SourceLocks {
+    /// Reports the comments that suppress no finding. An invalid comment at a call has its own finding.
+    pub fn unused_suppressions(&self) -> Vec<LocatedFinding> {
+        let mut used = HashSet::new();
+        for site in &self.sites {
+            used.extend(site.comments.iter().filter(|comment| {
+                comment.rule() == rule::UNCLASSIFIED_SOURCE_LOCK.id && site.declared_by.is_none()
+                    || comment.rule() == rule::LOCK_EXCLUDES_NOBODY.id && site.fault.is_some()
+            }));
+        }
+
+        let calls = self.sites.iter().chain(&self.internals);
+        let at_calls = calls.flat_map(|call| &call.comments);
+        used.extend(at_calls.filter(|comment| comment.is_invalid()));
+
+        let unused = self.comments.iter().filter(|own| !used.contains(own));
+        unused
+            .map(|comment| LocatedFinding {
+                object: ObjectId::default(),
+                place: comment.place.clone(),
+                finding: suppress::unused(comment.rule(), "the statement that takes the lock"),
+                excused: None,
+            })
+            .collect()
+    }
 }
 
 /// A place in source code that takes a lock.
@@ -47,6 +77,8 @@ pub struct LockSite {
     pub(super) alternative: Option<Alternative>,
     /// The project's function through which the library is called.
     pub wrapper: Option<String>,
+    /// Whether `wrappers` names the called function.
+    pub(super) is_confirmed: bool,
     /// The lock's name, with the parts that are only known at run time in braces.
     pub name: Option<String>,
     /// The enclosing function.
@@ -63,16 +95,46 @@ pub struct LockSite {
     pub origin: Option<CallReference>,
     /// The helper around the call, if its callers choose the lock and none was found.
     pub helper_without_callers: Option<String>,
+    /// Whether the call is in a helper, which takes the lock for its callers.
+    pub is_in_helper: bool,
     /// The FencedLock that declares the site.
     pub declared_by: Option<ObjectId>,
     /// The suppressions in the comments at the call and in its helpers, and findings for the invalid ones.
     pub suppressions: (Vec<Suppression>, Vec<AuditFinding>),
+    /// The comments behind `suppressions`.
+    pub(super) comments: Vec<SuppressionComment>,
+    /// Digests of the code that identifies the lock. One survives renaming its function, and one renaming its class.
+    pub code_digests: Vec<String>,
+    /// Whether a part of the name, or a helper, is in another file.
+    pub needs_other_files: bool,
 }
 
 impl LockSite {
     /// Whether the lock's name identifies it. Otherwise the function that takes it does.
     pub const fn has_name(&self) -> bool {
         matches!(self.subject, Subject::Name(_))
+    }
+
+    /// Whether this may be the lock with another identity, if the audit lacks the files with its constants or its helper.
+    pub fn may_be(&self, identity: &str) -> bool {
+        let (store, mut rest) = identity.split_once([':', '@']).unwrap_or_default();
+        let has_store = &*self.api.store != "unknown";
+        if has_store && store != &*self.api.store {
+            return false;
+        }
+        let Subject::Name(name) = &self.subject else {
+            return true;
+        };
+
+        let is_incomplete =
+            name.contains('{') || !has_store || self.wrapper.is_none() && self.is_confirmed;
+        let mut texts = name.split(['{', '}']).step_by(2);
+        is_incomplete
+            && texts.all(|text| {
+                let after = rest.split_once(text).map(|(_, after)| after);
+                rest = after.unwrap_or_default();
+                after.is_some()
+            })
     }
 
     /// The identity as the table shows it: the name with its variables, or `@` and the function.

@@ -3,22 +3,32 @@
 use std::{
     cell::{OnceCell, RefCell},
     collections::{BTreeSet, HashMap, HashSet},
+    ops::Range,
     path::Path,
 };
 
 use fencedlock_catalog::{findings::object::SourceLocation, systems::Language};
+use fencedlock_core::util::digest;
+use memchr::memmem;
 
 use super::{
-    call::{Call, CallId, chain, reached},
+    call::{Call, CallId, Certainty, chain, reached},
     clients::{ProjectClients, StoreClients},
     codebase::{Codebase, FileId},
     expiry::Expiry,
     faults::Faults,
     helpers::CallKind,
     identity::{self, Alternative, Subject},
+    lexer::IN_STRING,
+    lookup::Origin,
     migrations::CallReference,
     site::LockSite,
+    suppressions::SuppressionComment,
+    template::Part,
 };
+
+/// The number of bytes around a call that are searched for the text of its name.
+const NAME_DISTANCE: usize = 2048;
 
 pub(super) struct Sites<'a, 'c> {
     codebase: &'c Codebase<'c>,
@@ -29,6 +39,8 @@ pub(super) struct Sites<'a, 'c> {
     imports: Vec<OnceCell<StoreClients>>,
     /// The clients in all source files of a program.
     programs: RefCell<HashMap<(Language, &'a Path), StoreClients>>,
+    /// The digests of definitions, by their place.
+    digests: RefCell<HashMap<(FileId, Range<usize>), String>>,
 }
 
 impl<'a, 'c: 'a> Sites<'a, 'c> {
@@ -45,6 +57,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             faults: Faults::new(codebase),
             imports,
             programs: RefCell::default(),
+            digests: RefCell::default(),
         }
     }
 
@@ -71,11 +84,12 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         let (text, own) = (self.codebase.text(call.file), self.reference(id));
         let reached = reached(self.calls, id);
 
-        let mut suppressions = text.suppressions(call.end);
+        let mut comments = self.codebase.comments_of(call.file, call.end);
+        let mut suppressions = SuppressionComment::read(&comments);
         for inner in reached.iter().map(|id| &self.calls[*id]) {
-            suppressions
-                .0
-                .extend(self.codebase.text(inner.file).suppressions(inner.end).0);
+            let own = self.codebase.comments_of(inner.file, inner.end);
+            suppressions.0.extend(SuppressionComment::read(&own).0);
+            comments.extend(own);
         }
 
         // The innermost call that does not leave the choice of the lock to its caller.
@@ -85,6 +99,17 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         let library = &self.calls[chain(self.calls, id).last().unwrap_or(id)];
 
         let has_name = call.name.is_resolved() && !call.has_open_name && call.kind != CallKind::Job;
+        let alternative = has_name.then(|| self.alternative(id)).flatten();
+
+        // A helper whose key comes from a field serves each of its objects' locks.
+        let builds_it = |inner: &&Call| {
+            !has_name && inner.builds_key() && inner.name.shape() == call.name.shape()
+        };
+        let builder = origin.map(|id| &self.calls[id]).filter(builds_it);
+        let identifying = builder.unwrap_or(call);
+
+        let needs_other_files = reached.iter().any(|id| self.calls[*id].file != call.file)
+            || has_name && !self.spells_name(call);
 
         LockSite {
             place: SourceLocation {
@@ -98,13 +123,15 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             subject: if has_name {
                 Subject::Name(call.name.shape())
             } else {
-                // A helper whose key comes from a field serves each of its objects' locks.
-                let builds_it =
-                    |inner: &&Call| inner.builds_key() && inner.name.shape() == call.name.shape();
-                let builder = origin.map(|id| &self.calls[id]).filter(builds_it);
-                self.function_of(builder.unwrap_or(call))
+                self.function_of(identifying)
             },
-            alternative: has_name.then(|| self.alternative(id)).flatten(),
+            code_digests: if has_name && alternative.is_none() {
+                Vec::new()
+            } else {
+                self.code_digests(identifying)
+            },
+            alternative,
+            is_confirmed: call.certainty == Certainty::Configured,
             wrapper: call
                 .reaches
                 .first()
@@ -118,8 +145,66 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             helpers: reached.into_iter().map(|id| self.reference(id)).collect(),
             origin: origin.map(|id| self.reference(id)),
             helper_without_callers: None,
+            is_in_helper: call.helper.is_some(),
             declared_by: None,
             suppressions,
+            comments,
+            needs_other_files,
+        }
+    }
+
+    /// Whether the strings near a call have all the fixed text of its name.
+    fn spells_name(&self, call: &Call) -> bool {
+        let code = &self.codebase.text(call.file).code;
+        let near = call.end.saturating_sub(NAME_DISTANCE)..code.len().min(call.end + NAME_DISTANCE);
+
+        let is_quoted = |text: &str| {
+            let mut found = memmem::find_iter(&code[near.clone()], text);
+            found.any(|at| self.codebase.text(call.file).bare[near.start + at] == IN_STRING)
+        };
+        call.name.0.iter().all(|part| match part {
+            Part::Text(text) => text.is_empty() || is_quoted(text),
+            Part::Constant(_) | Part::Variable { .. } => true,
+        })
+    }
+
+    /// The digests of a call's key with its function, and with its class. Each omits the name of that definition.
+    fn code_digests(&self, call: &Call) -> Vec<String> {
+        let text = self.codebase.text(call.file);
+        let owner = text.scope(call.end).owner.unwrap_or_default();
+        let function = text.function_name(call.end).unwrap_or_default();
+        // The name of a job's lock is that of the job.
+        let key = (call.kind != CallKind::Job).then(|| call.name.expression());
+
+        let digest = |definition: Range<usize>, omitted: &str, kept: &str| {
+            let mut digests = self.digests.borrow_mut();
+            let known = digests.entry((call.file, definition.clone()));
+            let code = known.or_insert_with(|| {
+                let code = text.text(definition);
+                let words = code.split(|c: char| !c.is_alphanumeric() && c != '_');
+                digest::hash(words.filter(|word| !word.is_empty() && *word != omitted))
+            });
+            digest::hash([
+                &*call.api.store,
+                code,
+                key.as_deref().unwrap_or_default(),
+                kept,
+            ])
+        };
+
+        let of_function = text
+            .function_range(call.end)
+            .map(|own| digest(own, &function, &owner));
+        let of_class = text
+            .class_range(call.end)
+            .map(|own| digest(own, &owner, &function));
+        let digests: Vec<_> = of_function.into_iter().chain(of_class).collect();
+
+        // Other code is identified by the name of its file.
+        if digests.is_empty() {
+            vec![digest(0..text.raw.len(), "", "")]
+        } else {
+            digests
         }
     }
 
@@ -265,12 +350,29 @@ fn separate_namesakes(sites: &mut [LockSite]) {
         }
     }
 
+    meanings.retain(|_, all| {
+        all.iter()
+            .any(|one| all.iter().any(|other| differ(one, other)))
+    });
+
     for site in sites {
-        let is_shared = meanings
-            .get(&identity(site))
-            .is_some_and(|all| all.len() > 1);
-        if is_shared && let Some(alternative) = &mut site.alternative {
+        if meanings.contains_key(&identity(site))
+            && let Some(alternative) = &mut site.alternative
+        {
             std::mem::swap(&mut site.subject, &mut alternative.subject);
         }
     }
+}
+
+/// Whether two names have different constants.
+fn differ(one: &BTreeSet<Origin>, other: &BTreeSet<Origin>) -> bool {
+    let lacks = |all: &BTreeSet<Origin>, wanted: &Origin| match wanted {
+        // A file in the same package needs no import.
+        Origin::Member(path, module) => all.iter().any(
+            |own| matches!(own, Origin::Member(same, from) if same == path && !from.may_be(module)),
+        ),
+        _ => !all.contains(wanted) && all.iter().any(|own| !matches!(own, Origin::Member(..))),
+    };
+
+    one.iter().any(|wanted| lacks(other, wanted))
 }

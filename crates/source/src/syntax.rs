@@ -187,11 +187,19 @@ impl SourceText<'_> {
         let is_method = self.language.family() == Language::JavaScript
             && self.bare[line.start..name.start].trim_ascii().is_empty()
             && is_match(&METHOD, &self.bare[line.clone()]);
-        let is_constructor = self.language == Language::Java
-            && matches!(
-                self.bare[line.start..name.start].trim_ascii(),
-                b"public" | b"protected" | b"private"
-            );
+        let before = self.bare[line.start..name.start].trim_ascii();
+        let is_constructor = match (self.language, before) {
+            (Language::Java, b"public" | b"protected" | b"private") => true,
+            (Language::Java | Language::CSharp, b"") => {
+                self.bare[name.start].is_ascii_uppercase()
+                    && self.scope(name.start).owner == Some(self.text(name.clone()))
+            }
+            (Language::JavaScript | Language::TypeScript, b"") => {
+                self.bare[name.clone()] == *b"constructor"
+            }
+            // Kotlin and C# can declare the parameters with the class.
+            _ => before.ends_with(b" class"),
+        };
 
         is_method
             || is_constructor
@@ -327,22 +335,25 @@ impl SourceText<'_> {
         }
     }
 
-    /// The function that contains the code at `at`, or that an annotation there belongs to.
-    pub(super) fn function_name(&self, at: usize) -> Option<String> {
+    /// The name of the function that an annotation at `at` belongs to.
+    pub(super) fn annotated_function(&self, at: usize) -> Option<Range<usize>> {
         const MAX_LINES: usize = 16;
 
         let next = |line: &Range<usize>| {
             (line.end < self.raw.len()).then(|| line.end + 1..self.line_end(line.end + 1))
         };
-        let annotated = self.is_in_annotation(at).then(|| {
-            let lines = std::iter::successors(Some(self.line_start(at)..self.line_end(at)), next);
-            lines
-                .take(MAX_LINES)
-                .find_map(|line| self.defined_function(line))
-        });
+        let first = self
+            .is_in_annotation(at)
+            .then(|| self.line_start(at)..self.line_end(at));
 
-        annotated
-            .flatten()
+        std::iter::successors(first, next)
+            .take(MAX_LINES)
+            .find_map(|line| self.defined_function(line))
+    }
+
+    /// The function that contains the code at `at`, or that an annotation there belongs to.
+    pub(super) fn function_name(&self, at: usize) -> Option<String> {
+        self.annotated_function(at)
             .map(|name| self.text(name))
             .or_else(|| self.scope(at).function)
     }

@@ -201,7 +201,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         now: args.as_of.unwrap_or_else(Timestamp::now),
         soon: config.expiry_warning(),
         is_cluster: args.cluster,
-        severities: severities(args, &config, baseline.as_ref()),
+        severities: severities(&config, baseline.as_ref()),
         baseline,
         team_label: args
             .team_label
@@ -284,19 +284,20 @@ fn read_baseline(args: &Args, config: &AuditConfig) -> Result<Option<Baseline>, 
     let configured = config.baseline.as_deref().map(Path::new);
 
     match args.baseline.as_deref().or(configured) {
-        Some(path) if args.write_baseline.is_none() => Ok(Some(baseline_file::read(path)?)),
+        Some(path) if args.write_baseline.is_none() => {
+            Ok(Some(baseline_file::read(path)?.for_audit_of(&args.paths)))
+        }
         _ => Ok(None),
     }
 }
 
 /// The configured severities. An audit of one folder cannot tell that a lock of the baseline is gone.
 fn severities(
-    args: &Args,
     config: &AuditConfig,
     baseline: Option<&Baseline>,
 ) -> BTreeMap<String, Option<Severity>> {
     let mut severities = config.severities();
-    if baseline.is_some_and(|baseline| baseline_file::is_partial_audit(baseline, &args.paths)) {
+    if baseline.is_some_and(|baseline| baseline.is_partial) {
         severities.insert(CRITICAL_LOCK_GONE.id.to_owned(), Some(Severity::Info));
     }
     severities

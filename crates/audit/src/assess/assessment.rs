@@ -126,7 +126,8 @@ impl Assessment {
                 reason: found.finding.message.clone(),
             })
         });
-        let mut unread: Vec<_> = reported.chain(self.files.skipped.iter().cloned()).collect();
+        let others = self.files.skipped.iter().chain(&self.files.failed);
+        let mut unread: Vec<_> = reported.chain(others.cloned()).collect();
         unread.sort();
         unread.dedup();
         unread

@@ -14,8 +14,10 @@ pub struct FileSummary {
     pub read: ReadCounts,
     /// Whether a path is a directory, so that the user did not choose each file.
     pub(crate) has_directories: bool,
-    /// Input that was not read and has no finding.
+    /// Input that was left out on purpose, and has no finding.
     pub(crate) skipped: Vec<Unread>,
+    /// Input that could not be read, and has no finding.
+    pub(crate) failed: Vec<Unread>,
 }
 
 /// The amount of input that was read.

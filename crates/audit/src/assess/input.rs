@@ -222,7 +222,7 @@ pub(super) fn finish(result: &mut Assessment, options: &AuditOptions) {
         if !baseline.has_ended(options.now) {
             since_baseline::lower_helpers_of_removed_locks(baseline, result);
             baseline.excuse(&mut result.findings);
-            since_baseline::reopen_expiring_locks(baseline, result);
+            since_baseline::reopen_riskier_locks(baseline, result);
         }
         result.findings.extend(outdated.filter_map(|mut located| {
             apply_severity(&mut located, &options.severities).then_some(located)

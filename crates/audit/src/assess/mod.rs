@@ -18,5 +18,6 @@ pub mod project;
 pub mod read;
 mod run_commands;
 mod shared_tables;
-pub(crate) mod since_baseline;
+mod since_baseline;
+pub(crate) mod unused_suppressions;
 mod verdicts;

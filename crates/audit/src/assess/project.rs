@@ -26,6 +26,8 @@ use super::{
     input::{AuditInput, finish, locate_in_baseline},
     lookup::{AuditOptions, LookupKey},
     read::AuditItem,
+    since_baseline,
+    unused_suppressions::{self, Annotation},
     verdicts::record_findings,
 };
 use crate::{
@@ -52,6 +54,8 @@ pub struct Project {
     /// The locks in source code.
     pub source: SourceLocks,
     pub(crate) files: FileSummary,
+    /// The suppressions in the manifests, as written and as rendered.
+    pub(crate) suppressions: Vec<Annotation>,
 }
 
 impl Project {
@@ -116,13 +120,12 @@ impl Project {
             }
         }
 
+        let unused = unused_suppressions::find(&self.suppressions, &result.findings);
+        result.findings.extend(unused);
+
         record_source_findings(&mut result.findings, &result.source, options.now);
         if let Some(baseline) = &mut options.baseline {
-            let tests = result.files.test_files();
-            let ambiguous = source_entries::identify(baseline, &result.source, &tests).into_iter();
-            result.findings.extend(
-                ambiguous.map(|finding| locate_in_baseline(baseline, ObjectId::default(), finding)),
-            );
+            compare_files(baseline, &mut result);
             baseline.rename_findings(
                 result
                     .findings
@@ -168,6 +171,19 @@ impl Project {
     }
 }
 
+/// Reports the files that are no longer read, and brings the baseline's entries for source code to the present locks.
+fn compare_files(baseline: &mut Baseline, result: &mut Assessment) {
+    let unread = since_baseline::unread_files(baseline, &result.files);
+    result.findings.extend(unread);
+
+    let tests = result.files.test_files();
+    let ambiguous = source_entries::identify(baseline, &result.source, &tests).into_iter();
+    result.findings.extend(
+        ambiguous.map(|finding| locate_in_baseline(baseline, ObjectId::default(), finding)),
+    );
+    baseline.follow_source_locks(&result.source.sites);
+}
+
 /// Adds the findings of the sites. A fault is reported once for each lock.
 fn record_source_findings(
     recorded: &mut Vec<LocatedFinding>,
@@ -197,6 +213,7 @@ fn record_source_findings(
     }
 
     recorded.extend_from_slice(&source.entry_findings);
+    recorded.extend(source.unused_suppressions());
 }
 
 fn input(items: impl IntoIterator<Item = AuditItem>) -> AuditInput {

@@ -1,32 +1,23 @@
 //! Judges the changes since a baseline that none of its entries shows: input that is no longer read, and locks that have changed.
 
-use std::collections::BTreeSet;
+use std::collections::HashMap;
 
 use fencedlock_catalog::{
-    findings::{Severity, catalogue, object::FindingExemption},
+    findings::{
+        Severity, catalogue,
+        object::{FindingExemption, LocatedFinding, ObjectId},
+    },
     systems::Risk,
 };
-use fencedlock_source::LockSite;
 
-use super::{assessment::Assessment, file_summary::UnreadKind};
+use super::{
+    assessment::Assessment,
+    file_summary::{FileSummary, Unread, UnreadKind},
+};
 use crate::baseline::{Baseline, BaselineEntry};
 
-/// The identities of the locks in source code of which no site expires.
-pub(crate) fn locks_without_expiry(sites: &[LockSite]) -> BTreeSet<String> {
-    let expiring = expiring_locks(sites);
-    let others = sites.iter().filter(|site| !expiring.contains(&*site.id));
-    others.map(|site| site.id.clone()).collect()
-}
-
-fn expiring_locks(sites: &[LockSite]) -> BTreeSet<&str> {
-    let expiring = sites.iter().filter(|site| site.api.risk == Risk::Expires);
-    expiring.map(|site| &*site.id).collect()
-}
-
-/// The store in the identity of a lock.
-fn store_of(id: &str) -> &str {
-    id.split([':', '@']).next().unwrap_or_default()
-}
+const NOT_LISTED: &str =
+    "The baseline does not list it as unread: make it readable, or accept it with --write-baseline";
 
 /// Makes unread input a warning unless it was unread for the baseline too. Otherwise the gate would pass whatever it contains.
 pub(super) fn raise_new_unread_input(baseline: &Baseline, result: &mut Assessment) {
@@ -34,6 +25,7 @@ pub(super) fn raise_new_unread_input(baseline: &Baseline, result: &mut Assessmen
         let is_listed = || {
             let entry = BaselineEntry::from_finding(found);
             baseline.entries_about(&entry).next().is_some()
+                && !baseline.was_rendered(found, &result.environments)
         };
 
         if UnreadKind::of(found).is_some()
@@ -41,48 +33,85 @@ pub(super) fn raise_new_unread_input(baseline: &Baseline, result: &mut Assessmen
             && !is_listed()
         {
             found.finding.severity = Severity::Warning;
-            found.finding.message += ". The baseline does not list it as unread: make it readable, or accept it with --write-baseline";
+            found.finding.message = format!("{}. {NOT_LISTED}", found.finding.message);
         }
     }
 }
 
+/// Reports the files that the audit failed to read, unless the baseline lists them, and the skipped ones that had a lock.
+pub(super) fn unread_files(baseline: &Baseline, files: &FileSummary) -> Vec<LocatedFinding> {
+    let is_listed = |unread: &&Unread| {
+        let mut listed = baseline.unread.keys();
+        listed.any(|file| baseline.names_file(file, &unread.place.file))
+    };
+
+    let with_locks = baseline.places_with_locks();
+    let had_lock = |unread: &&Unread| {
+        matches!(
+            unread.kind,
+            UnreadKind::SourceFile | UnreadKind::TestFile | UnreadKind::Directory
+        ) && with_locks.contains(&unread.place.file)
+    };
+
+    let skipped = files.skipped.iter().filter(had_lock);
+    skipped
+        .chain(&files.failed)
+        .filter(|unread| !is_listed(unread))
+        .map(|Unread { place, reason, .. }| LocatedFinding {
+            object: ObjectId::default(),
+            place: place.clone(),
+            finding: catalogue::UNREAD_SINCE_BASELINE.finds("", format!("{reason}. {NOT_LISTED}")),
+            excused: None,
+        })
+        .collect()
+}
+
 /// A helper appears as a lock once its last caller is deleted. That is a removed lock, and no new one.
 pub(super) fn lower_helpers_of_removed_locks(baseline: &Baseline, result: &mut Assessment) {
-    let gone = baseline.gone(&result.findings).into_iter();
-    let stores: BTreeSet<_> = gone
-        .filter(|entry| entry.rule == catalogue::UNCLASSIFIED_SOURCE_LOCK.id)
-        .map(|entry| store_of(&entry.about))
-        .collect();
-
     for index in 0..result.findings.len() {
-        let is_left_over = |site: &LockSite| {
-            site.helper_without_callers.is_some() && stores.contains(store_of(&site.id))
-        };
-        if result
-            .site_of(&result.findings[index])
-            .is_some_and(is_left_over)
-        {
+        let site = result.site_of(&result.findings[index]);
+        if site.is_some_and(|site| {
+            !baseline.source_locks.contains_key(&site.id) && baseline.has_helper(site)
+        }) {
             result.findings[index].finding.severity = Severity::Info;
         }
     }
 }
 
-/// Makes the findings of a lock count again if it has begun to expire: nobody has reviewed that.
-pub(super) fn reopen_expiring_locks(baseline: &Baseline, result: &mut Assessment) {
-    let expiring = expiring_locks(&result.source.sites);
+/// Makes the findings of a lock count again if its owner can lose it in a way that nobody has reviewed.
+pub(super) fn reopen_riskier_locks(baseline: &Baseline, result: &mut Assessment) {
+    let sites = result.source.sites.iter();
+    let changes: HashMap<_, _> = sites
+        .filter_map(|site| {
+            let recorded = baseline.source_locks.get(&site.id)?.risk;
+            Some((&site.id, new_risk(recorded, site.api.risk)?))
+        })
+        .collect();
 
     for found in &mut result.findings {
-        let id = &found.finding.about;
         if *found.finding.rule == catalogue::UNCLASSIFIED_SOURCE_LOCK
             && found.excused == Some(FindingExemption::Known)
-            && baseline.without_expiry.contains(id)
-            && expiring.contains(&**id)
+            && let Some(change) = changes.get(&found.finding.about)
         {
             found.excused = None;
-            found.finding.message.insert_str(
-                0,
-                "the baseline has this lock without an expiry, and it now has one: ",
-            );
+            found.finding.message = format!("{change}: {}", found.finding.message);
         }
+    }
+}
+
+/// Describes the change of a lock's risk, if it is for the worse.
+const fn new_risk(recorded: Risk, present: Risk) -> Option<&'static str> {
+    match (recorded, present) {
+        (Risk::Expires, _) | (_, Risk::Transaction) => None,
+        (Risk::Transaction, _) => {
+            Some("the baseline has this lock ending with its transaction, and it now outlasts that")
+        }
+        (_, Risk::Expires) => {
+            Some("the baseline has this lock without an expiry, and it now has one")
+        }
+        (Risk::NoExpiry | Risk::Session, Risk::Renewed) => {
+            Some("the baseline has this lock without an expiry, and a pause now loses it")
+        }
+        _ => None,
     }
 }

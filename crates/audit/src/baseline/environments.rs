@@ -95,6 +95,18 @@ impl Environments {
         self.unrendered.contains(&written.without_severity())
     }
 
+    /// The named environments in which a finding occurs, whatever it is about.
+    pub(super) fn renderings_with(&self, found: &LocatedFinding) -> impl Iterator<Item = &str> {
+        let names = self
+            .of_findings
+            .get(&finding_key(found))
+            .into_iter()
+            .flatten();
+        names
+            .filter(|name| self.names.contains(*name))
+            .map(String::as_str)
+    }
+
     /// The environments of a finding, or else the directory of its manifest. Empty unless the finding is about
     /// an object in a file other than standard input.
     pub(super) fn of<'a>(&'a self, found: &'a LocatedFinding) -> Vec<&'a str> {

@@ -4,10 +4,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
     sync::Arc,
 };
 
-use fencedlock_catalog::findings::Severity;
+use fencedlock_catalog::{findings::Severity, systems::Risk};
 use fencedlock_core::api::LockClass;
 use k8s_openapi::jiff::civil::Date;
 use serde::{Deserialize, Serialize};
@@ -24,29 +25,78 @@ pub struct Baseline {
     /// The last day (UTC) on which the baseline excuses findings. If absent, it never expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Date>,
-    /// The audited paths. Recorded only with a critical lock, which an audit of fewer paths may not see.
+    /// The directory that all paths start at: its path in the Git work tree, or else its name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) directory: Option<String>,
+    /// The audited paths. Recorded only with a critical lock or a lock in source code, which an audit of fewer paths
+    /// may not see.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) paths: Vec<String>,
     /// All environments, including those without a finding. A folder of plain manifests is listed only if another
     /// defines the same object.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) environments: BTreeSet<String>,
+    /// A digest of the values files of each environment that has any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) values: BTreeMap<String, String>,
     /// The locks, by `namespace/name`.
     #[serde(default)]
     pub locks: BTreeMap<String, BaselineLock>,
     /// The findings, each once for every environment in which it occurs.
     #[serde(default)]
     pub findings: BTreeSet<BaselineEntry>,
-    /// The identities of the locks in source code that did not expire.
+    /// The locks in source code, by their identity.
     #[serde(
         default,
-        rename = "withoutExpiry",
-        skip_serializing_if = "BTreeSet::is_empty"
+        rename = "sourceLocks",
+        skip_serializing_if = "BTreeMap::is_empty"
     )]
-    pub(crate) without_expiry: BTreeSet<String>,
+    pub(crate) source_locks: BTreeMap<String, SourceLock>,
+    /// The files with helpers that these locks go through, each with the stores and digests of its calls.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) helpers: BTreeMap<String, BTreeSet<String>>,
+    /// The files that could not be read. One of a chart or kustomization has the environments in which that was so.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unread: BTreeMap<String, BTreeSet<String>>,
     /// The path of the baseline file, used as the location of findings about the baseline.
     #[serde(skip)]
     pub file: Arc<str>,
+    /// The canonical path of `directory`, if it was found.
+    #[serde(skip)]
+    pub(crate) written_in: Option<PathBuf>,
+    /// Whether the current audit reads only a part of `paths`.
+    #[serde(skip)]
+    pub is_partial: bool,
+}
+
+/// A lock in source code as recorded in the baseline.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a lock in source code")]
+pub(crate) struct SourceLock {
+    /// The worst risk among its sites.
+    #[serde(with = "StoredRisk")]
+    pub(crate) risk: Risk,
+    /// The files that take it.
+    pub(super) files: BTreeSet<String>,
+    /// For a lock without a name, the digests that survive renaming its function or its class.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) code: BTreeSet<String>,
+    /// The digests of the calls whose own file does not show the whole lock.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) calls: BTreeSet<String>,
+}
+
+/// The names of the risks in the file.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Risk", rename_all = "camelCase")]
+enum StoredRisk {
+    Expires,
+    Renewed,
+    Unknown,
+    Session,
+    NoExpiry,
+    Singleton,
+    Transaction,
 }
 
 /// A lock as recorded in the baseline.

@@ -11,7 +11,8 @@ use fencedlock_catalog::findings::object::{FindingExemption, LocatedFinding};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    environments::{Environments, directory_of},
+    environments::{Environments, directory_of, inputs_of},
+    files::values_digest,
     format::{Baseline, BaselineEntry},
     scope::Scope,
 };
@@ -52,6 +53,33 @@ impl Baseline {
         self.findings
             .range(first..)
             .take_while(|entry| entry.has_same_subject(wanted))
+    }
+
+    /// Whether input that the baseline lists as unread is now unread in a further environment.
+    pub(crate) fn was_rendered(&self, found: &LocatedFinding, current: &Environments) -> bool {
+        self.unread.get(&*found.place.file).is_some_and(|recorded| {
+            // Otherwise one may only have been renamed.
+            recorded.is_subset(&current.names)
+                && current
+                    .renderings_with(found)
+                    .any(|name| !recorded.contains(name))
+        })
+    }
+
+    /// Whether the chart of the current environment `new` has the values of the recorded one `old`: the same files, or
+    /// the same text. True for a baseline that is too old to have digests.
+    fn has_same_values(&self, old: &str, new: &str) -> bool {
+        fn in_chart(name: &str) -> Vec<&Path> {
+            let (chart, files) = inputs_of(name);
+            let files = files.into_iter().map(Path::new);
+            files
+                .map(|file| file.strip_prefix(chart).unwrap_or(file))
+                .collect()
+        }
+
+        self.directory.is_none()
+            || in_chart(old) == in_chart(new)
+            || self.values.get(old) == values_digest(new).as_ref()
     }
 
     /// All recorded environments and directories.
@@ -115,7 +143,7 @@ impl<'a> Limits<'a> {
             }
         }
 
-        let scope = Scope::new(Path::new(&*stored.file), paths, &stored.names(), &names);
+        let scope = Scope::new(stored, paths, &stored.names(), &names);
         Self {
             stored,
             current,
@@ -174,6 +202,7 @@ impl<'a> Limits<'a> {
             .filter(|old| !with_entry.contains(old))
             .flatten()
             .filter(|old| self.may_have_moved(old, own, found))
+            .filter(|old| self.stored.has_same_values(old, name))
             .collect();
 
         without_entry.contains(&own) && without_entry.len() <= moved.len()

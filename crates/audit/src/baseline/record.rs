@@ -1,12 +1,13 @@
 //! Creates the baseline of an audit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_catalog::findings::object::LocatedFinding;
 
 use super::{
     entries::is_recorded,
     environments::{Environments, directory_of},
+    files::{current_directory, values_digest},
     format::{Base, Baseline, BaselineEntry, BaselineLock, VERSION},
 };
 
@@ -37,9 +38,40 @@ impl Baseline {
             .any(|own| own.environment.is_some())
         {
             baseline.environments.clone_from(&environments.names);
+            let names = environments.names.iter();
+            baseline.values = names
+                .filter_map(|name| Some((name.clone(), values_digest(name)?)))
+                .collect();
         }
 
         baseline
+    }
+
+    /// Records the files that could not be read, and the environments of the findings about unread input.
+    pub(crate) fn record_unread<'a>(
+        &mut self,
+        files: impl Iterator<Item = &'a str>,
+        findings: impl Iterator<Item = &'a LocatedFinding>,
+        environments: &Environments,
+    ) {
+        self.unread = files
+            .map(|file| (file.to_owned(), BTreeSet::new()))
+            .collect();
+
+        for found in findings {
+            for name in environments.renderings_with(found) {
+                let names = self.unread.entry(found.place.file.to_string()).or_default();
+                names.insert(name.to_owned());
+            }
+        }
+    }
+
+    /// Records the current directory, if any recorded path starts there.
+    pub(crate) fn record_directory(&mut self) {
+        let has_paths = !self.paths.is_empty()
+            || !self.unread.is_empty()
+            || self.findings.iter().any(|own| own.environment.is_some());
+        self.directory = has_paths.then(current_directory).flatten();
     }
 }
 

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::environments::inputs_of;
+use super::{environments::inputs_of, format::Baseline};
 
 /// The canonical directory and values files of an environment.
 #[derive(PartialEq, Eq, Hash)]
@@ -45,21 +45,21 @@ pub(super) struct Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
-    /// Relates the `recorded` names of the file `baseline` to the `current` ones of an audit of `paths`.
+    /// Relates the `recorded` names of a baseline to the `current` ones of an audit of `paths`.
     pub(super) fn new(
-        baseline: &Path,
+        baseline: &Baseline,
         paths: &[String],
         recorded: &BTreeSet<&'a str>,
         current: &BTreeSet<&'a str>,
     ) -> Self {
         let audited: Vec<_> = paths.iter().filter_map(directory_at).collect();
 
-        // The baseline does not say where it was written: usually beside it, or where the audit runs now.
-        let roots: Vec<_> = [baseline, Path::new(".")]
+        // Unless the baseline says where it was written, that is usually beside it, or where the audit runs now.
+        let usual = [Path::new(&*baseline.file), Path::new(".")]
             .into_iter()
             .filter_map(directory_at)
-            .filter(|root| audited.iter().any(|path| path.starts_with(root)))
-            .collect();
+            .filter(|root| audited.iter().any(|path| path.starts_with(root)));
+        let roots: Vec<_> = baseline.written_in.iter().cloned().chain(usual).collect();
         let existing = recorded.iter().filter_map(|name| {
             let inputs = roots.iter().find_map(|root| Inputs::find(root, name))?;
             Some((*name, inputs))
@@ -70,15 +70,17 @@ impl<'a> Scope<'a> {
             existing: existing.collect(),
             recorded_names: HashMap::new(),
         };
-        scope.recorded_names = scope.match_names(recorded, current);
+        scope.recorded_names = scope.match_names(recorded, current, baseline.written_in.as_deref());
         scope
     }
 
-    /// Pairs the names that are equal, have the same inputs, or differ only at their start.
+    /// Pairs the names that are equal, have the same inputs, or differ only at their start. Equal names are no pair if
+    /// they mean other inputs in the directory `written_in` than they do here.
     fn match_names(
         &self,
         recorded: &BTreeSet<&'a str>,
         current: &BTreeSet<&'a str>,
+        written_in: Option<&Path>,
     ) -> HashMap<&'a str, &'a str> {
         let by_inputs: HashMap<_, _> = recorded
             .iter()
@@ -92,9 +94,12 @@ impl<'a> Scope<'a> {
         let mut names = HashMap::new();
         let mut moved = HashSet::new();
         for name in current {
+            let here = Inputs::find(Path::new("."), name);
+            let there = written_in.and_then(|root| Inputs::find(root, name));
             let same = recorded
                 .get(name)
-                .or_else(|| by_inputs.get(&Inputs::find(Path::new("."), name)?))
+                .filter(|_| there.is_none() || there == here)
+                .or_else(|| by_inputs.get(here.as_ref()?))
                 .copied();
 
             // If one folder became several, only one of them takes its place.

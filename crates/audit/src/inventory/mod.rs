@@ -63,3 +63,4 @@ pub(crate) use traits::WorkloadTraits;
 pub(crate) use undeclared::UndeclaredLock;
 pub(super) use workers::WorkerAccounts;
 pub use workload::pod_spec_pointer;
+pub(crate) use workload::suppressions_of;

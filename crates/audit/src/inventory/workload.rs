@@ -139,6 +139,23 @@ pub fn pod_spec_pointer(value: &Value, kind: &str) -> Option<(&'static str, bool
     Some((template, !kind.ends_with("Job")))
 }
 
+/// Parses the suppressions of an object and of its templates for Jobs and pods. The outermost one takes precedence.
+pub(crate) fn suppressions_of(value: &Value) -> (Vec<Suppression>, Vec<AuditFinding>) {
+    let job = &value["spec"]["jobTemplate"];
+    let owners = [
+        &job["spec"]["template"],
+        &value["spec"]["template"],
+        job,
+        value,
+    ];
+
+    let all = owners.into_iter().filter_map(annotations).flatten();
+    let suppressions = all
+        .filter(|(name, _)| name.starts_with(suppress::PREFIX))
+        .map(|(name, value)| (name.clone(), value.clone()));
+    suppress::read(Some(&suppressions.collect()))
+}
+
 pub(crate) fn parse(
     value: &Value,
     api_version: &str,
@@ -174,7 +191,7 @@ pub(crate) fn parse(
         .collect::<Vec<_>>();
 
     let service_account = service_account_of(pods);
-    let (suppressions, suppression_errors) = suppress::read(annotations(value));
+    let (suppressions, suppression_errors) = suppressions_of(value);
 
     let pod = PodContext {
         spec: pods.unwrap_or(&Value::Null),

@@ -43,6 +43,8 @@ pub enum ChunkContent {
     TooLarge(Vec<u8>, String),
     /// The reason why a directory was not read.
     SkippedDirectory(String),
+    /// The error message for a hidden directory that cannot be opened.
+    UnreadableDirectory(String),
     /// The error message for a file that cannot be opened.
     Unreadable(String),
 }

@@ -311,7 +311,7 @@ impl<'a> Walk<'a> {
                 Err(error) if origin.is_hidden => {
                     self.send(
                         &path,
-                        ChunkContent::SkippedDirectory(error.to_string()),
+                        ChunkContent::UnreadableDirectory(error.to_string()),
                         origin,
                     );
                 }

@@ -6,7 +6,7 @@ use fencedlock_core::api::LockClass;
 
 use super::error::{BaselineError, ScanError};
 use crate::{
-    assess::{assessment::Assessment, since_baseline::locks_without_expiry},
+    assess::{assessment::Assessment, file_summary::UnreadKind},
     baseline::{Baseline, BaselineLock, VERSION},
     encoding,
 };
@@ -49,37 +49,22 @@ pub fn write(path: &Path, result: &Assessment, paths: &[String]) -> Result<Basel
     let mut paths = paths.to_vec();
     paths.retain(|own| own != "-" && Path::new(own).is_relative());
 
-    let baseline = Baseline {
+    let (findings, environments) = (&result.findings, &result.environments);
+    let mut baseline = Baseline {
         until: read(path).ok().and_then(|old| old.until),
-        without_expiry: locks_without_expiry(&result.source.sites),
-        ..Baseline::new(
-            locks.collect(),
-            &result.findings,
-            &result.environments,
-            &paths,
-        )
+        ..Baseline::new(locks.collect(), findings, environments, &paths)
     };
+
+    let files = result.files.failed.iter().map(|own| &*own.place.file);
+    let unread = findings.iter().filter(|own| UnreadKind::of(own).is_some());
+    baseline.record_unread(files, unread, environments);
+    baseline.record_source_locks(&result.source.sites, &paths);
+    baseline.record_directory();
 
     let text = serde_json::to_string_pretty(&baseline).map_err(|error| failed(path, error))?;
     fs::write(path, text + "\n").map_err(|error| failed(path, error))?;
 
     Ok(baseline)
-}
-
-/// Whether an audit reads only a part of what the baseline was written for: each of its paths is inside a recorded
-/// one, and a recorded one that still exists is not read as a whole.
-pub fn is_partial_audit(baseline: &Baseline, paths: &[String]) -> bool {
-    let recorded: Vec<_> = baseline.paths.iter().flat_map(fs::canonicalize).collect();
-    let current: Vec<_> = paths.iter().flat_map(fs::canonicalize).collect();
-
-    let is_inside = current
-        .iter()
-        .all(|path| recorded.iter().any(|whole| path.starts_with(whole)));
-    let covers_all = recorded
-        .iter()
-        .all(|whole| current.iter().any(|path| whole.starts_with(path)));
-
-    !current.is_empty() && is_inside && !covers_all
 }
 
 fn failed(path: &Path, error: impl Into<BaselineError>) -> ScanError {

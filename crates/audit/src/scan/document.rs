@@ -19,9 +19,10 @@ use crate::{
         file_summary::{Unread, UnreadKind},
         read,
         read::AuditItem,
+        unused_suppressions::Annotation,
     },
     encoding::{self, EncodingError},
-    inventory::Release,
+    inventory::{Release, suppressions_of},
     manifests,
     manifests::{Chunk, ChunkContent, ParseProblem, Parsed},
 };
@@ -69,6 +70,8 @@ pub(crate) struct Extracted {
     /// The directories that objects deploy, which may be in another repository.
     pub(super) deployed_paths: Vec<(String, SourceLocation)>,
     pub(super) skipped: Vec<Unread>,
+    pub(super) failed: Vec<Unread>,
+    pub(super) suppressions: Vec<Annotation>,
     /// Whether there was a Kubernetes object, related to locks or not.
     pub(super) has_objects: bool,
     /// The calls in a source file.
@@ -99,10 +102,13 @@ impl Extracted {
                 extracted.report(chunk.file.clone(), chunk.line, finding);
             }
             ChunkContent::TooLarge(_, message) => {
-                extracted.skip(chunk, UnreadKind::Document, message.clone());
+                extracted.fail(chunk, UnreadKind::Document, message.clone());
             }
             ChunkContent::SkippedDirectory(reason) => {
                 extracted.skip(chunk, UnreadKind::Directory, reason.clone());
+            }
+            ChunkContent::UnreadableDirectory(error) => {
+                extracted.fail(chunk, UnreadKind::Directory, error.clone());
             }
             ChunkContent::Unreadable(error) => {
                 extracted.report(
@@ -136,13 +142,14 @@ impl Extracted {
         ));
     }
 
-    /// Records unread input that is not known to hold a manifest.
+    /// Records input that is left out on purpose.
     pub(crate) fn skip(&mut self, chunk: &Chunk, kind: UnreadKind, reason: String) {
-        self.skipped.push(Unread {
-            kind,
-            place: location(chunk, chunk.line),
-            reason,
-        });
+        self.skipped.push(unread(chunk, kind, reason));
+    }
+
+    /// Records input that cannot be read, and is not known to hold a manifest.
+    pub(crate) fn fail(&mut self, chunk: &Chunk, kind: UnreadKind, reason: String) {
+        self.failed.push(unread(chunk, kind, reason));
     }
 
     /// Adds a parsed or rendered object.
@@ -154,6 +161,18 @@ impl Extracted {
     ) {
         self.has_objects |= value.get("apiVersion").is_some() && value.get("kind").is_some();
         self.add_deployment(value, place);
+
+        // An object inherits annotations from its owner, which has the findings.
+        if value["metadata"]["ownerReferences"].get(0).is_none() {
+            let (suppressions, _) = suppressions_of(value);
+            self.suppressions
+                .extend(suppressions.into_iter().map(|suppression| Annotation {
+                    object: read::object_id(value, namespace),
+                    place: place.clone(),
+                    suppression,
+                    is_rendered: false,
+                }));
+        }
 
         let item = read::extract(value, place, namespace);
         if let Some(AuditItem::Lock(lock)) = &item {
@@ -192,7 +211,7 @@ impl Extracted {
         } = *document;
 
         if let Some(cause) = document.unreported_encoding_error() {
-            self.skip(chunk, UnreadKind::Document, cause.to_string());
+            self.fail(chunk, UnreadKind::Document, cause.to_string());
         }
 
         let is_patch = chunk.origin.is_patch;
@@ -219,6 +238,7 @@ impl Extracted {
 
         if is_patch {
             self.items.retain(is_complete);
+            self.suppressions.clear();
             self.report(
                 chunk.file.clone(),
                 chunk.line,
@@ -388,6 +408,14 @@ fn location(chunk: &Chunk, line: u32) -> SourceLocation {
         file: chunk.file.clone(),
         line,
         context: None,
+    }
+}
+
+fn unread(chunk: &Chunk, kind: UnreadKind, reason: String) -> Unread {
+    Unread {
+        kind,
+        place: location(chunk, chunk.line),
+        reason,
     }
 }
 

@@ -23,6 +23,7 @@ use crate::{
         file_summary::{FileSummary, UnreadKind},
         project::{Environment, Project},
         read::AuditItem,
+        unused_suppressions::Annotation,
     },
     manifests,
     manifests::{Chunk, ChunkContent, Exclude, KUSTOMIZATION_FILES, Selection, chunk::FileOrigin},
@@ -53,6 +54,7 @@ struct Gathered {
     scans: Vec<FileScan>,
     dependencies: Vec<DependencyFile>,
     site_declarations: Vec<SiteDeclaration>,
+    suppressions: Vec<Annotation>,
     discovered: Discovered,
     summary: FileSummary,
 }
@@ -67,6 +69,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
         scans,
         dependencies,
         mut site_declarations,
+        mut suppressions,
         discovered,
         mut summary,
     } = gathered;
@@ -89,6 +92,11 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
         summary.read.kustomizations +=
             usize::from(environment.built == Some(UnreadKind::Kustomization));
         summary.skipped.append(&mut environment.extracted.skipped);
+        let annotations = environment.extracted.suppressions.drain(..);
+        suppressions.extend(annotations.map(|own| Annotation {
+            is_rendered: true,
+            ..own
+        }));
         // A rendered lock has its final name, so it takes precedence.
         site_declarations.splice(
             ..0,
@@ -119,6 +127,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
     Ok(Project {
         source,
         files: summary,
+        suppressions,
         ..assemble(files, rendered)
     })
 }
@@ -189,6 +198,8 @@ impl Gathered {
             .deployed_paths
             .extend(extracted.deployed_paths);
         self.summary.skipped.extend(extracted.skipped);
+        self.summary.failed.extend(extracted.failed);
+        self.suppressions.extend(extracted.suppressions);
         self.manifest_files
             .extend(extracted.has_objects.then(|| name.clone()));
 

@@ -118,7 +118,12 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
     let (text, is_whole) = match load(path) {
         Ok(loaded) => loaded,
         Err(error) => {
-            extracted.skip(chunk, kind, error.to_string());
+            let is_unsupported = matches!(files::kind_of(path), Some(SourceKind::Unsupported(_)));
+            if is_template || is_unsupported {
+                extracted.skip(chunk, kind, error.to_string());
+            } else {
+                extracted.fail(chunk, kind, error.to_string());
+            }
             return extracted;
         }
     };
@@ -132,7 +137,13 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
     } else if let Some(dependencies) = DependencyFile::read(&chunk.file, &text, 1) {
         extracted.dependencies = Some(dependencies);
     } else if let Some((kind, patterns)) = files::kind_of_text(path, &text).zip(patterns) {
-        match search(chunk, path, kind, text, is_whole, patterns) {
+        if !is_whole && matches!(kind, SourceKind::Supported(_)) {
+            let reason = limits::too_large("source file", MAX_BYTES);
+            extracted.fail(chunk, UnreadKind::SourceFile, reason);
+            return extracted;
+        }
+
+        match search(chunk, path, kind, text, patterns) {
             Ok(scan) => extracted.scan = Some(scan),
             Err((kind, reason)) => extracted.skip(chunk, kind, reason),
         }
@@ -162,7 +173,6 @@ fn search(
     path: &Path,
     kind: SourceKind,
     text: Vec<u8>,
-    is_whole: bool,
     patterns: &Patterns,
 ) -> Result<FileScan, (UnreadKind, String)> {
     let unread = |reason: String| Err((UnreadKind::SourceFile, reason));
@@ -172,10 +182,6 @@ fn search(
             return unread(format!("the audit has no patterns for {name}"));
         }
     };
-
-    if !is_whole {
-        return unread(limits::too_large("source file", MAX_BYTES));
-    }
 
     let text = fencedlock_source::with_newlines(text);
     if fencedlock_source::is_minified(language, &text) {

@@ -138,6 +138,8 @@ rules! {
         "a field fails schema validation"
     UNREADABLE_DOCUMENT: Error "unreadable-document"
         "a document could not be read"
+    UNREAD_SINCE_BASELINE: Warning "unread-since-baseline"
+        "a file was not read, and the baseline does not list it as unread"
     DUPLICATE_KEY: Error "duplicate-key"
         "a mapping has a duplicate key, so its value depends on the parser"
     DECLARED_TWICE: Error "declared-twice"
@@ -150,6 +152,22 @@ rules! {
         "a suppression annotation lacks a reason, an expiry date or a valid rule"
     SUPPRESSION_EXPIRED: Warning "suppression-expired"
         "a suppression annotation has expired"
+    SUPPRESSION_UNUSED: Info "suppression-unused"
+        "a suppression matches no finding"
+}
+
+/// Whether a rule's findings can depend on the state of a cluster, which files do not show.
+pub fn depends_on_cluster(rule: &Rule) -> bool {
+    [
+        &BOUNDARY_NOT_PROVEN,
+        &PROOF_EXPIRED,
+        &BOUNDARY_VIOLATED,
+        &PERMISSION_BYPASSES_GUARD,
+        &CRITICAL_LOCK_GONE,
+        &STATUS_DIFFERS,
+        &UNCLASSIFIED_LEASE,
+    ]
+    .contains(&rule)
 }
 
 /// Whether a rule cannot be suppressed by an annotation.

@@ -59,6 +59,15 @@ pub fn read(annotations: Option<&Map<String, Value>>) -> (Vec<Suppression>, Vec<
     (suppressions, findings)
 }
 
+/// Reports a suppression of `rule` that matches no finding. `target` says where it belongs.
+pub fn unused(rule: &str, target: &str) -> AuditFinding {
+    let rule = shorten(rule, 64);
+    let message = format!(
+        "the suppression of {rule} matches no finding here, so it has no effect: move it to {target}, or remove it"
+    );
+    catalogue::SUPPRESSION_UNUSED.finds(rule, message)
+}
+
 const USAGE: &str =
     "a suppression needs an expiry date and a reason, as in \"until 2027-03-31: REASON\"";
 

@@ -2,10 +2,11 @@
 //! which can be helpers again.
 //!
 //! Start with [`resolve()`] in `steps`. Each step works on the table of calls in `resolver`: `matches` fills it,
-//! `follow` adds the callers of helpers, `unconfirmed` describes the matches that may be locks, and `select`
+//! `follow` adds the callers of helpers, `unconfirmed` and `constructors` describe what may be a lock, and `select`
 //! chooses the calls to report. `configuration` applies the project's `wrappers` and `notLocks`.
 
 mod configuration;
+mod constructors;
 mod follow;
 mod matches;
 mod resolver;

@@ -92,7 +92,7 @@ impl Resolver<'_> {
                     outermost
                         .get(&id)
                         .filter(|_| call.is_generic())
-                        .map(|helper| helper.name.clone())
+                        .map(|helper| helper.called_as())
                 });
             }
         }

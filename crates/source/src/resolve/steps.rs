@@ -51,6 +51,7 @@ pub fn resolve(
     let possible = possible::rank(
         &codebase,
         &explained,
+        resolver.named_by_constructors(),
         from_patterns.collect(),
         dependencies,
         &resolver.settings,
@@ -65,5 +66,8 @@ pub fn resolve(
         possible,
         clients,
         entry_findings: resolver.unmatched_settings(patterns),
+        comments: (0..files.len())
+            .flat_map(|file| codebase.comments(file))
+            .collect(),
     }
 }

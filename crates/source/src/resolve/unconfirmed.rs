@@ -57,14 +57,19 @@ impl Resolver<'_> {
             name: qualified(owner, function),
             kind: PossibleKind::Call,
             store: found.pattern.definition.lock.clone(),
-            has_arguments: true,
+            name_argument: None,
             weight: PATTERN_WEIGHT + i32::from(sites.len() > 1),
             sites,
         })
     }
 
     /// Describes the place of a possible lock's call. `end` is the end of the called name.
-    fn possible_site(&self, file: FileId, end: usize, name: &NameTemplate) -> PossibleSite {
+    pub(super) fn possible_site(
+        &self,
+        file: FileId,
+        end: usize,
+        name: &NameTemplate,
+    ) -> PossibleSite {
         let text = self.codebase.text(file);
         let place = SourceLocation {
             file: self.codebase.files[file].name.clone(),
