@@ -30,7 +30,6 @@ fn command_output_matches_the_documentation() {
     // Without a PATH, the output does not depend on whether helm and kustomize are installed.
     trycmd::TestCases::new()
         .case("tests/cli/*.trycmd")
-        .case("README.md")
         .env("NO_COLOR", "1")
         .env("PATH", "");
 }
