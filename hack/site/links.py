@@ -21,7 +21,7 @@ SKIPPED = ("target", "tests/cli", "crates/catalog/src/findings", "crates/catalog
 GENERATED = ("chart-values.md", "cli.md", "crds.md", "metrics.md", "reasons.md", "sqlstates.md", "systems.md")
 GUIDES = ("job.md", "application.md", "controllers.md")
 MAX_GUIDE_WORDS = 4_000
-MAX_MANUAL_WORDS = 40_000
+MAX_MANUAL_WORDS = 35_000
 
 CODE_BLOCK = r"^[ ]*(?P<fence>`{3,})[^`\n]*\n(?s:.*?)^[ ]*(?P=fence)[ ]*$"
 CODE_SPAN = r"(?P<ticks>`+)(?:[^\n]|\n(?!\n))+?(?P=ticks)"

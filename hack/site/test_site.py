@@ -17,13 +17,13 @@ class SiteTest(unittest.TestCase):
         return root
 
     def test_counts_only_the_hand_written_pages_for_users(self) -> None:
-        sizes = {"concepts.md": 1_000, **dict.fromkeys(GUIDES, 3_000), "reference/a.md": 30_000, "reference/cli.md": 9, "development/a.md": 9}
+        sizes = {"concepts.md": 1_000, **dict.fromkeys(GUIDES, 3_000), "reference/a.md": 25_000, "reference/cli.md": 9, "development/a.md": 9}
         docs = self.repository({name: "word " * size for name, size in sizes.items()})
         self.assertEqual(list(exceeded_budgets(docs)), [])
         (docs / "job.md").write_text("word " * 3_001)
         guide, manual = exceeded_budgets(docs)
         self.assertIn("docs/job.md and docs/concepts.md have 4001 words", guide)
-        self.assertIn("have 40001 words", manual)
+        self.assertIn("have 35001 words", manual)
 
     def test_reports_missing_files_and_headings(self) -> None:
         root = self.repository({"a.md": "[x](b.md#gone)\n[`y`](c.md) [z](#comment) [up](..)\n```sh\n# comment\n```\n", "b.md": "# Here\n"})
