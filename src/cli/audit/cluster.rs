@@ -36,12 +36,10 @@ pub(super) fn gather(
             .await;
         print_notes(&reader.notes)?;
 
-        Ok(AuditInput::from_cluster(
-            reader.describe(),
-            items,
-            &installation,
-            Timestamp::now(),
-        ))
+        Ok(
+            AuditInput::from_cluster(reader.describe(), items, &installation, Timestamp::now())
+                .with_skipped_checks(reader.notes),
+        )
     })
 }
 

@@ -221,6 +221,7 @@ mod tests {
         let mut details = LockDetails::new(lock, Vec::new(), Ok(None));
         details.notes.push(Note {
             is_outage: true,
+            is_about_operator: true,
             text: "no operator is running".to_owned(),
         });
         assert_eq!(

@@ -11,6 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::{
     details::{BoundaryWithoutLock, EvaluatedBoundary, Ownership},
+    discovered::DiscoveredLock,
     file_summary::{FileSummary, Unread, UnreadKind},
 };
 use crate::{
@@ -85,9 +86,15 @@ pub struct Assessment {
     pub off: usize,
     /// Messages that explain which resources could not be read or are stale.
     pub unread: Vec<String>,
-    /// True if locks or write boundaries could not be read, or if their data is out of date. The audit then
-    /// cannot confirm that all locks are protected.
-    pub is_old: bool,
+    /// The messages of `unread` that mean that the verdicts may be out of date.
+    pub doubts: Vec<String>,
+    /// The checks of a cluster that were skipped, usually for lack of a permission. The commands print them to
+    /// standard error.
+    pub skipped_checks: Vec<String>,
+    /// The last time at which all of a watched cluster's data was known to be current. Only for the live page.
+    pub confirmed_at: Option<Timestamp>,
+    /// The operator's entries for undeclared locks. Only for the live page.
+    pub discovered: Vec<DiscoveredLock>,
     /// The locks in source code. Empty for a cluster.
     pub source: SourceLocks,
     /// The files that were and were not read. Empty for a cluster.

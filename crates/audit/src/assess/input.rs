@@ -40,6 +40,7 @@ pub struct AuditInput {
     findings: Vec<LocatedFinding>,
     /// The notes on a cluster's operators.
     notes: Vec<Note>,
+    skipped_checks: Vec<String>,
 }
 
 impl AuditInput {
@@ -62,6 +63,13 @@ impl AuditInput {
             input.add(item);
         }
         input
+    }
+
+    /// Records the checks that were skipped while the cluster was read.
+    #[must_use]
+    pub fn with_skipped_checks(mut self, notes: Vec<String>) -> Self {
+        self.skipped_checks = notes;
+        self
     }
 
     /// Adds a parsed object. If two locks have the same name, a correctness-critical one takes precedence.
@@ -108,6 +116,7 @@ impl AuditInput {
             inventory,
             findings,
             notes,
+            skipped_checks,
         } = self;
 
         let accounts = FencedAccounts::new(&locks, &boundaries, &inventory);
@@ -121,7 +130,12 @@ impl AuditInput {
             scope,
             findings,
             team_label: options.team_label().to_owned(),
-            is_old: notes.iter().any(|note| note.is_outage),
+            skipped_checks,
+            doubts: notes
+                .iter()
+                .filter(|note| note.is_about_operator)
+                .map(|note| note.text.clone())
+                .collect(),
             unread: notes.into_iter().map(|note| note.text).collect(),
             ..Assessment::default()
         };

@@ -11,6 +11,7 @@ pub mod assessment;
 pub mod cluster;
 mod coverage;
 pub mod details;
+pub mod discovered;
 pub mod file_summary;
 pub mod input;
 pub mod lookup;

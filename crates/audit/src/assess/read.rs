@@ -239,7 +239,7 @@ pub fn extract(
 }
 
 /// Whether a FencedLock is the operator's entry for an undeclared lock. The audit finds that lock itself.
-fn is_unclassified(lock: &Value) -> bool {
+pub(super) fn is_unclassified(lock: &Value) -> bool {
     // Only a stored object has a uid. A manifest needs a class.
     lock["metadata"]["uid"].is_string()
         && lock["spec"]["class"].is_null()

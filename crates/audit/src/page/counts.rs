@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use fencedlock_core::api::Verdict;
 use maud::{Markup, html};
 
-use super::{document::PageMode, filter::Filter, protection::Protection, view::LockView};
+use super::{document::PageMode, filter::Filter, protection::Protection};
 
 /// The tiles that appear even without a lock.
 const ALWAYS_SHOWN: [Protection; 4] = [
@@ -15,29 +15,41 @@ const ALWAYS_SHOWN: [Protection; 4] = [
     Protection::Protected,
 ];
 
-/// Counts all locks, regardless of the filter.
-pub(super) fn render(locks: &[LockView<'_>], mode: PageMode) -> Markup {
+/// Counts all locks, regardless of the filter. A tile's link keeps the other criteria.
+pub(super) fn render(
+    locks: impl Iterator<Item = (Protection, Verdict)>,
+    filter: &Filter,
+    mode: PageMode,
+) -> Markup {
     let mut counts = BTreeMap::from(ALWAYS_SHOWN.map(|protection| (protection, BTreeMap::new())));
-    for view in locks {
+    for (protection, verdict) in locks {
         *counts
-            .entry(view.protection)
+            .entry(protection)
             .or_default()
-            .entry(view.lock.judged.verdict)
+            .entry(verdict)
             .or_default() += 1;
     }
 
     html! {
         nav.counts aria-label="Locks by verdict" {
-            @for (protection, verdicts) in &counts { (tile(*protection, verdicts, mode)) " " }
+            @for (protection, verdicts) in &counts { (tile(*protection, verdicts, filter, mode)) " " }
         }
     }
 }
 
-fn tile(protection: Protection, verdicts: &BTreeMap<Verdict, usize>, mode: PageMode) -> Markup {
+fn tile(
+    protection: Protection,
+    verdicts: &BTreeMap<Verdict, usize>,
+    filter: &Filter,
+    mode: PageMode,
+) -> Markup {
     let total: usize = verdicts.values().sum();
     let query = Filter {
         protection: Some(protection),
-        ..Filter::default()
+        // The form cannot show that a verdict contradicts the tile.
+        verdict: None,
+        page: 0,
+        ..filter.clone()
     }
     .to_query();
     // In a self-contained file, the script reads the filter from the fragment, without reloading the page.

@@ -65,6 +65,9 @@ pub fn render(title: &str, mode: PageMode, header: &Markup, content: &Markup) ->
             body data-live[mode == PageMode::Served] {
                 header {
                     p.brand { b.icon { "fencedlock" } " " span id="live" role="status" {} }
+                    @if mode == PageMode::Served {
+                        noscript { p.notice { "Without JavaScript, this page does not update, and so is never green." } }
+                    }
                     (header)
                 }
                 main id="main" { (content) }

@@ -1,13 +1,13 @@
 //! Filters the locks on a page according to the URL's query string.
 
-use fencedlock_catalog::findings::object::ObjectId;
 use fencedlock_core::api::{LockClass, Verdict};
+use maud::Markup;
 use serde::{
     Deserialize,
     de::value::{Error, StrDeserializer},
 };
 
-use super::{protection::Protection, view::LockView};
+use super::{html::plain_text, protection::Protection};
 
 /// Criteria for the locks to show. The default matches all locks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,10 +16,19 @@ pub struct Filter {
     pub(super) protection: Option<Protection>,
     pub(super) class: Option<LockClass>,
     pub(super) verdict: Option<Verdict>,
-    /// Case-insensitive search text.
+    /// The words to search for, in any order and case.
     pub(super) text: String,
     /// The zero-based page number.
     pub(super) page: usize,
+}
+
+/// The values of a row that the filter's fields select. A finding has only a namespace.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Facets<'a> {
+    pub(super) namespace: &'a str,
+    pub(super) protection: Option<Protection>,
+    pub(super) class: Option<LockClass>,
+    pub(super) verdict: Option<Verdict>,
 }
 
 fn parse_variant<'a, T: Deserialize<'a>>(name: &'a str) -> Option<T> {
@@ -37,6 +46,8 @@ impl Filter {
                 "protection" => {
                     filter.protection = Protection::ALL.into_iter().find(|one| one.key() == value);
                 }
+                // A manifest cannot name this class.
+                "class" if value == "Unclassified" => filter.class = Some(LockClass::Unclassified),
                 "class" => filter.class = parse_variant(value),
                 "verdict" => filter.verdict = parse_variant(value),
                 "q" => value.clone_into(&mut filter.text),
@@ -80,57 +91,22 @@ impl Filter {
             }
     }
 
-    /// Whether a lock matches the filter.
-    pub(super) fn matches_lock(&self, view: &LockView<'_>) -> bool {
-        let lock = view.lock;
-        (self.namespace.is_empty() || *lock.id.namespace == *self.namespace)
-            && self
-                .protection
-                .is_none_or(|protection| view.protection == protection)
-            && self.class.is_none_or(|class| lock.class == Some(class))
-            && self
-                .verdict
-                .is_none_or(|verdict| lock.judged.verdict == verdict)
-            && self.matches_text(|| searchable_text(view))
+    /// Whether a row matches. The search reads the row's markup, as the script does in a self-contained file.
+    pub(super) fn matches(&self, row: Facets<'_>, searched: impl FnOnce() -> Markup) -> bool {
+        let has_all_words = || {
+            let text = plain_text(&searched()).to_lowercase();
+            self.text
+                .to_lowercase()
+                .split_whitespace()
+                .all(|word| text.contains(word))
+        };
+
+        (self.namespace.is_empty() || row.namespace == self.namespace)
+            && (self.protection.is_none() || row.protection == self.protection)
+            && (self.class.is_none() || row.class == self.class)
+            && (self.verdict.is_none() || row.verdict == self.verdict)
+            && (self.text.is_empty() || has_all_words())
     }
-
-    /// Whether a separately listed finding matches the filter.
-    pub(super) fn matches_finding(&self, id: &ObjectId, message: &str) -> bool {
-        (self.namespace.is_empty() || *id.namespace == *self.namespace)
-            && (self.protection, self.class, self.verdict) == (None, None, None)
-            && self.matches_text(|| format!("{id}\n{message}"))
-    }
-
-    fn matches_text(&self, text: impl FnOnce() -> String) -> bool {
-        self.text.is_empty() || text().to_lowercase().contains(&self.text.to_lowercase())
-    }
-}
-
-/// All text of a lock that the search covers, one field on each line.
-fn searchable_text(view: &LockView<'_>) -> String {
-    let lock = view.lock;
-    let owner = lock
-        .ownership
-        .iter()
-        .filter_map(|ownership| ownership.owner.as_ref()?.holder.as_deref());
-    let boundaries = lock.boundaries.iter().map(|boundary| &*boundary.name);
-    // Use the displayed format, which the script searches in a self-contained file.
-    let name = format!("{}/{}", lock.id.namespace, lock.id.name);
-    let fields = [&*name, lock.judged.reason.as_str(), &*lock.judged.message];
-
-    fields
-        .into_iter()
-        .chain(lock.purpose.as_deref())
-        .chain(lock.team.as_deref())
-        .chain(
-            view.problems
-                .iter()
-                .flat_map(|problem| [&*problem.reason, &*problem.message]),
-        )
-        .chain(owner)
-        .chain(boundaries)
-        .collect::<Vec<_>>()
-        .join("\n")
 }
 
 #[cfg(test)]

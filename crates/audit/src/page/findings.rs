@@ -1,4 +1,4 @@
-//! Renders the findings other than the verdicts of critical locks: errors, warnings and undeclared locks.
+//! Renders the findings that no lock shows: errors, warnings and notes.
 
 use std::collections::HashMap;
 
@@ -16,7 +16,6 @@ use super::{
 };
 use crate::{
     assess::{assessment::Assessment, details::EvaluatedBoundary},
-    inventory::is_undeclared,
     next_step,
 };
 
@@ -36,23 +35,17 @@ pub(super) fn copyable_command(command: &str) -> Markup {
 
 /// What the register says about the objects that appear only in findings.
 pub(super) struct Subjects<'a> {
-    teams: HashMap<&'a ObjectId, &'a str>,
     boundaries: HashMap<&'a ObjectId, &'a EvaluatedBoundary>,
 }
 
 impl<'a> Subjects<'a> {
     pub(super) fn of(assessment: &'a Assessment) -> Self {
-        let teams = assessment
-            .unclassified
-            .iter()
-            .filter_map(|lock| Some((&lock.object, lock.labels.get(&assessment.team_label)?)));
         let boundaries = assessment
             .without_lock
             .iter()
             .map(|without| (&without.id, &without.boundary));
 
         Self {
-            teams: teams.collect(),
             boundaries: boundaries.collect(),
         }
     }
@@ -80,18 +73,14 @@ pub(super) fn render(
     limit: usize,
     now: Timestamp,
 ) -> Markup {
-    let (undeclared, declared): (Vec<&LocatedFinding>, Vec<_>) = findings
+    let (errors, warnings): (Vec<&LocatedFinding>, Vec<_>) = findings
         .iter()
         .copied()
-        .partition(|located| is_undeclared(located.finding.rule));
-    let (errors, warnings): (Vec<_>, Vec<_>) = declared
-        .into_iter()
         .partition(|located| located.finding.severity == Severity::Error);
 
     let categories = [
         ("errors", "Other errors", errors),
-        ("warnings", "Warnings and notes", warnings),
-        ("undeclared", "Undeclared locks", undeclared),
+        ("warnings", "Other warnings and notes", warnings),
     ];
 
     let mut occurrences = Occurrences::new();
@@ -100,6 +89,7 @@ pub(super) fn render(
             @if !findings.is_empty() {
                 details.list id=(id) open[id == "errors"] {
                     summary { h2 { (title) " " span.count { (findings.len()) } } }
+                    p.why { "Each lock's own findings are shown with that lock." }
                     @for located in findings.iter().take(limit) {
                         (list_item(located, subjects, now, &mut occurrences))
                     }
@@ -119,10 +109,7 @@ fn list_item<'a>(
     occurrences: &mut Occurrences<'a>,
 ) -> Markup {
     let LocatedFinding {
-        finding,
-        object,
-        place: source,
-        ..
+        finding, object, ..
     } = located;
     let ObjectId {
         kind,
@@ -139,14 +126,22 @@ fn list_item<'a>(
     );
     *count += 1;
 
+    html! { div.found id=(text(id)) data-n=(text(namespace)) { (content(located, subjects, now)) } }
+}
+
+/// Renders a finding with its next step.
+pub(super) fn content(located: &LocatedFinding, subjects: &Subjects<'_>, now: Timestamp) -> Markup {
+    let LocatedFinding {
+        finding,
+        object,
+        place,
+        ..
+    } = located;
     html! {
-        div.found id=(text(id)) data-n=(text(namespace)) {
-            b class=(finding.severity) { (finding.severity) } " " (isolated(object))
-            @if !source.file.is_empty() { " " small { (isolated(&source.file)) ":" (source.line) } }
-            @if let Some(team) = subjects.teams.get(object) { " " small { "· Team " (isolated(team)) } }
-            p dir="auto" { (text(&finding.message)) }
-            (subjects.details(located, now))
-            (copyable_command(&next_step::command(located, None)))
-        }
+        b class=(finding.severity) { (finding.severity) } " " (isolated(object))
+        @if !place.file.is_empty() { " " small { (isolated(&place.file)) ":" (place.line) } }
+        p dir="auto" { (text(&finding.message)) }
+        (subjects.details(located, now))
+        (copyable_command(&next_step::command(located, None)))
     }
 }

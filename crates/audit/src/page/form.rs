@@ -7,7 +7,11 @@ use maud::{Markup, html};
 
 use super::{filter::Filter, html::text, lock::class_label, protection::Protection};
 
-const CLASSES: [LockClass; 2] = [LockClass::CorrectnessCritical, LockClass::EfficiencyOnly];
+const CLASSES: [LockClass; 3] = [
+    LockClass::CorrectnessCritical,
+    LockClass::EfficiencyOnly,
+    LockClass::Unclassified,
+];
 
 pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     // Offer the selected namespace even if it has no locks.
@@ -30,9 +34,10 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     });
 
     html! {
-        form id="filter" role="search" aria-label="Filter" {
+        // With autocomplete, a browser that goes back restores values that contradict the URL.
+        form id="filter" role="search" aria-label="Filter" autocomplete="off" {
             label.search {
-                "Search " input type="search" name="q" placeholder="Lock, team, owner or problem" value=(text(&filter.text));
+                "Search " input type="search" name="q" placeholder="Lock, team, owner, table or problem" value=(text(&filter.text));
             }
             " "
             (select("Namespace", "namespace", namespaces))

@@ -29,6 +29,20 @@ pub fn utc(time: Timestamp) -> String {
     time.strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
+/// The text that a browser shows for the markup of a template, in which every `<` begins a tag.
+pub(super) fn plain_text(markup: &Markup) -> String {
+    let between_tags = markup
+        .0
+        .split('<')
+        .map(|part| part.split_once('>').map_or(part, |(_, text)| text));
+    between_tags
+        .collect::<String>()
+        .replace("&lt;", "<")
+        .replace("&gt;", ">")
+        .replace("&quot;", "\"")
+        .replace("&amp;", "&")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -40,5 +54,11 @@ mod tests {
             link.into_string(),
             "<a href=\"&quot;&gt;&lt;script&gt;&amp;\"><bdi>a\\u{202e}b\\u{a}</bdi></a>"
         );
+    }
+
+    #[test]
+    fn plain_text_has_the_content_and_no_markup() {
+        let markup = html! { "a/" b title="x>y" { "<b> & \"&lt;\"" } };
+        assert_eq!(plain_text(&markup), "a/<b> & \"&lt;\"");
     }
 }

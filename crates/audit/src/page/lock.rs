@@ -1,5 +1,7 @@
 //! Renders one lock: a summary line, its problems, and expandable details of its owners and boundaries.
 
+use std::collections::BTreeSet;
+
 use fencedlock_core::{
     api::{BoundaryVerdict, Fenced, LockClass, OwnerGrant, Verdict},
     util::text::age,
@@ -10,6 +12,7 @@ use maud::{Markup, html};
 use super::{
     boundaries,
     document::PageMode,
+    filter::Facets,
     html::{isolated, owner_name, text},
     owners, problems,
     refusals::{self, Entry, Refusal},
@@ -28,6 +31,7 @@ pub(super) const fn class_label(class: Option<LockClass>) -> &'static str {
 }
 
 /// The inputs that all locks on a page share.
+#[derive(Clone, Copy)]
 pub(super) struct PageContext {
     pub(super) now: Timestamp,
     pub(super) mode: PageMode,
@@ -81,6 +85,57 @@ fn filter_keys(lock: &EvaluatedLock) -> [String; 3] {
     ]
 }
 
+pub(super) fn facets<'a>(view: &LockView<'a>) -> Facets<'a> {
+    Facets {
+        namespace: &view.lock.id.namespace,
+        protection: Some(view.protection),
+        class: view.lock.class,
+        verdict: Some(view.lock.judged.verdict),
+    }
+}
+
+/// The content that the search covers.
+pub(super) fn searched(view: &LockView<'_>, context: &PageContext) -> Markup {
+    let history = History::of(view.lock, context);
+    html! { (summary(view, &history, context)) " " (description(view, context)) " " (search_terms(view.lock)) }
+}
+
+/// The names in a lock's details. The search skips the rest, whose labels are the same for every lock.
+fn search_terms(lock: &EvaluatedLock) -> String {
+    let mut terms = BTreeSet::from([lock.judged.reason.as_str().to_owned()]);
+    if let Some(ownership) = &lock.ownership {
+        terms.extend(
+            ownership
+                .owner
+                .iter()
+                .filter_map(|owner| owner.holder.clone()),
+        );
+        terms.extend(ownership.terms.iter().filter_map(|term| term.owner.clone()));
+    }
+
+    for boundary in &lock.boundaries {
+        let coverage = boundary
+            .coverage
+            .iter()
+            .flat_map(|coverage| coverage.rows());
+        terms.extend(coverage.map(|(_, value)| value));
+        terms.extend(boundary.store());
+        terms.extend(
+            boundary
+                .refusals
+                .iter()
+                .flat_map(|group| group.logins.clone()),
+        );
+    }
+
+    text(Vec::from_iter(terms).join(" "))
+}
+
+/// The attribute from which the script reads [`search_terms`].
+fn search_attribute(lock: &EvaluatedLock, context: &PageContext) -> Option<String> {
+    (context.mode == PageMode::File).then(|| search_terms(lock))
+}
+
 fn element_id(lock: &EvaluatedLock) -> String {
     text(format_args!("{}/{}", lock.id.namespace, lock.id.name))
 }
@@ -93,7 +148,8 @@ pub(super) fn card(view: &LockView<'_>, context: &PageContext) -> Markup {
 
     html! {
         article class={ "lock " (protection) } id={ "lock:" (element_id(lock)) }
-            data-n=(namespace) data-c=(class) data-v=(verdict) data-p=(protection) {
+            data-n=(namespace) data-c=(class) data-v=(verdict) data-p=(protection)
+            data-q=[search_attribute(lock, context)] {
             h3.facts { (summary(view, &history, context)) }
             (description(view, context))
             @if !history.is_empty() || !lock.boundaries.is_empty() {
@@ -113,7 +169,8 @@ pub(super) fn row(view: &LockView<'_>, context: &PageContext) -> Markup {
     let history = History::of(lock, context);
     html! {
         details class={ "lock row " (protection) } id=(element_id(lock)) open[context.is_short]
-            data-n=(namespace) data-c=(class) data-v=(verdict) data-p=(protection) {
+            data-n=(namespace) data-c=(class) data-v=(verdict) data-p=(protection)
+            data-q=[search_attribute(lock, context)] {
             summary.facts { (summary(view, &history, context)) }
             (description(view, context))
             (details(lock, &history, context))

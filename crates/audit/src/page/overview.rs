@@ -6,6 +6,7 @@ use fencedlock_core::{api::conditions::Truth, util::text::plural};
 use super::{
     html::text,
     protection::Protection,
+    unclassified::UnclassifiedLock,
     view::{LockView, Outage},
 };
 use crate::assess::assessment::Assessment;
@@ -21,16 +22,19 @@ pub(super) enum PageSection {
     Unproven,
     /// The lock has a problem that its badge does not show, such as an acceptance that expires soon.
     Faulty,
+    /// No declaration covers the lock.
+    Unclassified,
     /// The lock has no known problem.
     Other,
 }
 
 impl PageSection {
-    pub(super) const ALL: [Self; 5] = [
+    pub(super) const ALL: [Self; 6] = [
         Self::Stopped,
         Self::Unprotected,
         Self::Unproven,
         Self::Faulty,
+        Self::Unclassified,
         Self::Other,
     ];
 
@@ -53,41 +57,78 @@ pub(super) enum Tone {
     Good,
 }
 
-/// Summarises all locks in a headline, regardless of the filter.
-pub(super) fn headline(assessment: &Assessment, locks: &[LockView<'_>]) -> (String, Tone) {
-    let problems: Vec<_> = [
+/// The page's conclusion.
+pub(super) struct Headline {
+    pub(super) text: String,
+    pub(super) tone: Tone,
+}
+
+/// Summarises all locks in a headline, regardless of the filter. It reassures only if nothing else is to be said.
+pub(super) fn headline(
+    assessment: &Assessment,
+    locks: &[LockView<'_>],
+    unclassified: &[UnclassifiedLock<'_>],
+) -> Headline {
+    let deleted = unclassified
+        .iter()
+        .filter(|lock| lock.was_critical())
+        .count();
+    let problems = [
         outages(locks, Outage::Blocked),
         outages(locks, Outage::LockedOut),
         worst_problem(assessment, locks),
-    ]
-    .into_iter()
-    .flatten()
-    .collect();
-    if !problems.is_empty() {
-        return (problems.join(". "), Tone::Bad);
-    }
+        (deleted > 0).then(|| format!("{} no longer declared", critical_locks_are(deleted))),
+    ];
+    let is_bad = problems.iter().any(Option::is_some);
 
-    let [pending, on_trial] =
-        [Protection::Unproven, Protection::OnTrial].map(|kind| count(locks, kind));
-    let text = if pending > 0 {
-        format!("{} without a first proof", plural(pending, "critical lock"))
-    } else if on_trial > 0 {
-        format!(
-            "{} on trial, and not protected yet",
-            critical_locks_are(on_trial)
-        )
+    let sentences: Vec<_> = problems
+        .into_iter()
+        .chain(open_questions(locks, unclassified.len()))
+        .flatten()
+        .collect();
+    let (text, tone) = if is_bad {
+        (sentences.join(". "), Tone::Bad)
+    } else if !sentences.is_empty() {
+        (sentences.join(". "), Tone::Neutral)
     } else if count(locks, Protection::RiskAccepted) + count(locks, Protection::Partly) > 0 {
-        "Every declared critical lock is enforced, or its risk is accepted".to_owned()
+        (
+            "Every declared critical lock is enforced, or its risk is accepted".to_owned(),
+            Tone::Neutral,
+        )
     } else if count(locks, Protection::Protected) > 0 {
-        return (
+        (
             "Every declared critical lock is enforced".to_owned(),
             Tone::Good,
-        );
+        )
     } else {
-        "No critical lock is declared".to_owned()
+        ("No critical lock is declared".to_owned(), Tone::Neutral)
     };
 
-    (text, Tone::Neutral)
+    Headline { text, tone }
+}
+
+/// Counts the locks that have no fault, and no protection either.
+fn open_questions(locks: &[LockView<'_>], unclassified: usize) -> [Option<String>; 3] {
+    let [pending, on_trial] =
+        [Protection::Unproven, Protection::OnTrial].map(|kind| count(locks, kind));
+    [
+        // The sentence about missing protection counts these too.
+        (pending > 0 && missing_protection(locks).is_none())
+            .then(|| format!("{} without a first proof", plural(pending, "critical lock"))),
+        (on_trial > 0).then(|| {
+            format!(
+                "{} on trial, and not protected yet",
+                critical_locks_are(on_trial)
+            )
+        }),
+        (unclassified > 0).then(|| {
+            format!(
+                "{} {} unclassified, and may need protection",
+                plural(unclassified, "lock"),
+                verb(unclassified)
+            )
+        }),
+    ]
 }
 
 /// Names the first lock that has this outage, and counts the others.
@@ -110,13 +151,7 @@ fn outages(locks: &[LockView<'_>], outage: Outage) -> Option<String> {
     )))
 }
 
-fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<String> {
-    let in_section = |section| {
-        locks
-            .iter()
-            .filter(|view| PageSection::for_lock(view) == section)
-            .count()
-    };
+fn missing_protection(locks: &[LockView<'_>]) -> Option<String> {
     let [unprotected, unproven] =
         [Protection::Unprotected, Protection::Unproven].map(|kind| count(locks, kind));
 
@@ -132,14 +167,20 @@ fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<Stri
         ));
     }
 
-    if in_section(PageSection::Unproven) > 0 {
-        return Some(format!(
+    (in_section(locks, PageSection::Unproven) > 0).then(|| {
+        format!(
             "{} not proven to be protected",
             critical_locks_are(unproven)
-        ));
+        )
+    })
+}
+
+fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<String> {
+    if let Some(sentence) = missing_protection(locks) {
+        return Some(sentence);
     }
 
-    if assessment.is_old {
+    if !assessment.doubts.is_empty() {
         return Some("The current state of the critical locks is unknown".to_owned());
     }
 
@@ -152,8 +193,15 @@ fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<Stri
         return Some(format!("{} to fix", plural(errors, "error")));
     }
 
-    let faulty = in_section(PageSection::Faulty);
+    let faulty = in_section(locks, PageSection::Faulty);
     (faulty > 0).then(|| format!("{} with a problem", plural(faulty, "lock")))
+}
+
+fn in_section(locks: &[LockView<'_>], section: PageSection) -> usize {
+    locks
+        .iter()
+        .filter(|view| PageSection::for_lock(view) == section)
+        .count()
 }
 
 fn count(locks: &[LockView<'_>], protection: Protection) -> usize {

@@ -14,28 +14,16 @@ use super::{
 /// Renders all terms in one line, with a mark for each refusal, and the totals.
 pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal]) -> Markup {
     let lanes = timeline.map_or(&[][..], |timeline| timeline.lanes.as_slice());
-    // A term can store the number of writes refused during the next term. If it does, skip the boundary's
-    // own report for that epoch, which would count them twice.
-    let is_kept = |refusal: &Refusal| {
-        lanes
-            .windows(2)
-            .any(|pair| pair[0].term.refused.is_some() && pair[1].term.epoch == refusal.epoch)
-    };
-
-    let reported = refusals
+    let in_terms = lanes.iter().filter_map(|lane| lane.refused);
+    let outside_terms = refusals
         .iter()
-        .filter(|refusal| !is_kept(refusal))
-        .map(|refusal| refusal.count);
-    let refused = lanes
-        .iter()
-        .filter_map(|lane| lane.term.refused)
-        .chain(reported)
+        .filter(|refusal| lanes.iter().all(|lane| lane.term.epoch != refusal.epoch));
+    let refused = in_terms
+        .clone()
+        .map(|refused| refused.count)
+        .chain(outside_terms.map(|refusal| refusal.count))
         .fold(0, u64::saturating_add);
-
-    let earlier = lanes
-        .iter()
-        .filter_map(|lane| lane.refused)
-        .filter(|kept| kept.count > 0 && kept.last.is_none());
+    let earlier = in_terms.filter(|kept| kept.last.is_none());
 
     html! {
         @if let Some(timeline) = timeline {
@@ -64,7 +52,7 @@ pub(crate) fn render(timeline: &Timeline<'_>, now: Timestamp) -> Markup {
                     }
                     th { "Start (UTC)" }
                     th { "Duration" }
-                    th { "Refused afterwards" }
+                    th { "Refused meanwhile" }
                 }
             }
             tbody { @for lane in &timeline.lanes { (row(lane)) } }
@@ -73,7 +61,7 @@ pub(crate) fn render(timeline: &Timeline<'_>, now: Timestamp) -> Markup {
             span { i.o {} " owned the lock" } " "
             span { i.w {} " waited for its grant" } " "
             span { i.a {} " a fence moved" } " "
-            span { i.r {} " writes of any client refused in the next term" } " "
+            span { i.r {} " writes refused during the term, such as a former owner's" } " "
             span { "Long intervals are compressed." }
         }
     }
@@ -118,28 +106,19 @@ fn row(lane: &Lane<'_>) -> Markup {
                     None => { "unknown: the end was not observed" }
                 }
             }
-            td {
-                @match lane.refused {
-                    Some(refused) if refused.count > 0 => { b.refused { (write_count(refused.count)) } }
-                    Some(_) => { "none" }
-                    None if lane.taken_over.is_some() => { "unknown" }
-                    // Leave the cell empty, so that it gets no label in the mobile layout.
-                    None => {}
-                }
-            }
+            // Without a count the cell stays empty, because the latest writes may not have been counted.
+            td { @if let Some(refused) = lane.refused { b.refused { (write_count(refused.count)) } } }
         }
     }
 }
 
 fn graphic(lane: &Lane<'_>) -> Markup {
-    let refused = lane.refused.filter(|refused| refused.count > 0);
     html! {
         svg aria-hidden="true" {
             (bar("w", lane.waited))
             (bar(owner_class(lane), lane.worked))
-            (bar("r", refused.map(|refused| refused.within)))
             @for position in &lane.admitted { rect.a x=(percent(*position)) {} }
-            @if let Some(refused) = refused {
+            @if let Some(refused) = lane.refused {
                 circle cx=(percent(refused.last.unwrap_or_else(|| middle(refused)))) {}
             }
         }

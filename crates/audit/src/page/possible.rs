@@ -10,9 +10,9 @@ pub(super) fn render(locks: &[PossibleLock]) -> Markup {
         @if !locks.is_empty() {
             section {
                 h2 { "Possible locks " span.count { (locks.len()) } }
-                p { "They never fail the audit. Confirm or dismiss each in .fencedlock.yaml." }
-                @for lock in locks.iter().take(PossibleLock::MAX_SHOWN) {
-                    p {
+                p.why { "They never fail the audit. Confirm or dismiss each in .fencedlock.yaml." }
+                @for lock in locks {
+                    p.found data-n="" {
                         @if let Some(site) = lock.sites.first() {
                             (isolated(format!("{}:{}", site.place.file, site.place.line))) ": "
                         }

@@ -1,6 +1,6 @@
 //! Renders a lock's problems and their fixes.
 
-use fencedlock_catalog::findings::object::FindingExemption;
+use fencedlock_catalog::findings::object::{FindingExemption, ObjectId};
 use fencedlock_core::{
     api::{Fix, Problem},
     util::text::age,
@@ -35,7 +35,7 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
         .any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());
 
     html! {
-        @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, problems, now)) } } }
+        (list(&lock.id, problems, now))
         @if let Some(finding) = finding {
             @match &finding.excused {
                 Some(FindingExemption::Suppressed { reason, until }) => {
@@ -54,24 +54,36 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
     }
 }
 
-fn item(problem: &Problem, all: &[Problem], now: Timestamp) -> Markup {
+/// Renders the problems of the FencedLock `lock` and its boundaries.
+pub(super) fn list(lock: &ObjectId, problems: &[Problem], now: Timestamp) -> Markup {
+    html! {
+        @if !problems.is_empty() { ul.problems { @for problem in problems { (item(lock, problem, problems, now)) } } }
+    }
+}
+
+fn item(lock: &ObjectId, problem: &Problem, all: &[Problem], now: Timestamp) -> Markup {
     let has_guess = all
         .iter()
         .any(|other| other.boundary == problem.boundary && typos::is_guess(other));
+    let object = problem.boundary.as_ref().map_or_else(
+        || format!("FencedLock {}", lock.name),
+        |boundary| format!("WriteBoundary {boundary}"),
+    );
+
     html! {
         li class=[problem.reason().is_some_and(is_expected).then_some("expected")] {
             b { (text(&problem.reason)) }
             @if let Some(boundary) = &problem.boundary { " at " (isolated(boundary)) }
             @if let Some(at) = &problem.checked_at { " " small { "checked " (age(at.0, now)) " ago" } }
             p dir="auto" { (text(&problem.message)) }
-            @if let Some(fix) = &problem.fix { (describe(fix, has_guess)) }
+            @if let Some(fix) = &problem.fix { (describe(fix, &object, has_guess)) }
         }
     }
 }
 
 /// Renders a fix. If it needs a decision, each line has a prefix that disables it. `has_guess` says whether its
-/// object has a guessed name.
-fn describe(fix: &Fix, has_guess: bool) -> Markup {
+/// `object` has a guessed name.
+fn describe(fix: &Fix, object: &str, has_guess: bool) -> Markup {
     let depends_on_names = fix.sql.is_some() || fix.spec.is_some() || fix.json_patch.is_some();
     let assumes_guess = has_guess && depends_on_names && !fix.accepts_risk;
     let caution = fix
@@ -97,9 +109,12 @@ fn describe(fix: &Fix, has_guess: bool) -> Markup {
         "Add to the spec"
     };
     let changes = [
-        (spec_label, &fix.spec),
-        ("Apply this JSON Patch", &fix.json_patch),
-        ("Add to the Helm values", &fix.helm_values),
+        (format!("{spec_label} of {object}"), &fix.spec),
+        (
+            format!("Apply this JSON Patch to {object}"),
+            &fix.json_patch,
+        ),
+        ("Add to the Helm values".to_owned(), &fix.helm_values),
     ];
 
     html! {
@@ -120,7 +135,7 @@ fn describe(fix: &Fix, has_guess: bool) -> Markup {
         }
         @for (label, change) in changes {
             @if let Some(change) = change {
-                (labelled(label, &html! { p.next { code { (disabled("# ")) (text(change)) } } }))
+                (labelled(&label, &copyable_script(disabled("# "), change)))
             }
         }
     }
@@ -138,6 +153,6 @@ fn copyable_script(prefix: &str, script: &str) -> Markup {
     }
 }
 
-fn labelled(label: &'static str, content: &Markup) -> Markup {
-    html! { div.step { small { (label) } " " (content) } }
+pub(super) fn labelled(label: &str, content: &Markup) -> Markup {
+    html! { div.step { small { (text(label)) } " " (content) } }
 }

@@ -11,6 +11,8 @@ pub(super) enum Protection {
     Unprotected,
     /// The boundaries may refuse a former owner, but there is no current proof.
     Unproven,
+    /// No declaration says whether concurrent owners would corrupt data.
+    Unclassified,
     /// Mode Observe is all that keeps the lock from a proof.
     OnTrial,
     /// No boundary is proven to refuse a former owner, and that is accepted.
@@ -24,9 +26,10 @@ pub(super) enum Protection {
 }
 
 impl Protection {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Unprotected,
         Self::Unproven,
+        Self::Unclassified,
         Self::OnTrial,
         Self::RiskAccepted,
         Self::Partly,
@@ -34,7 +37,7 @@ impl Protection {
         Self::NotNeeded,
     ];
 
-    /// Classifies a lock. `fenced` is `None` for manifests. An unclassified lock is treated as critical.
+    /// Classifies a lock. `fenced` is `None` for manifests. A declaration without a class is treated as critical.
     pub(super) fn of(lock: &EvaluatedLock, fenced: Option<Fenced>) -> Self {
         if lock.class == Some(LockClass::EfficiencyOnly) {
             return Self::NotNeeded;
@@ -60,6 +63,7 @@ impl Protection {
         match self {
             Self::Unprotected => "Unprotected",
             Self::Unproven => "Unproven",
+            Self::Unclassified => "Unclassified",
             Self::OnTrial => "On trial",
             Self::RiskAccepted => "Risk accepted",
             Self::Partly => "Partly protected",
@@ -73,6 +77,7 @@ impl Protection {
         match self {
             Self::Unprotected => "unprotected",
             Self::Unproven => "unproven",
+            Self::Unclassified => "unclassified",
             Self::OnTrial => "trial",
             Self::RiskAccepted => "accepted",
             Self::Partly => "partly",

@@ -8,7 +8,13 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::assess::{assessment::Assessment, input::AuditInput, lookup::AuditOptions, read};
+use crate::{
+    assess::{
+        assessment::Assessment, discovered::DiscoveredLock, input::AuditInput,
+        lookup::AuditOptions, read,
+    },
+    report::html::render,
+};
 
 mod dashboard;
 
@@ -264,7 +270,9 @@ fn a_finding_joins_its_lock_by_rule_whatever_its_words() {
 /// The headline reports the most severe state, and never describes an unenforced lock as enforced.
 #[test]
 fn headline_reflects_the_worst_lock() {
-    let mut assessment = assess(&cluster(), true);
+    let mut objects = cluster();
+    objects.retain(|object| object["kind"] != "Lease");
+    let mut assessment = assess(&objects, true);
     for (removed, headline) in [
         (
             "",
@@ -296,7 +304,7 @@ fn headline_reflects_the_worst_lock() {
             "{headline}: {page}"
         );
     }
-    assessment.is_old = true;
+    assessment.doubts.push("no operator".into());
     assert!(page(&assessment, "", PageMode::Served).contains(
         "data-stale><h1 class=\"icon unprotected\">The current state of the critical locks is unknown</h1>"
     ));
@@ -308,10 +316,47 @@ fn headline_reflects_the_worst_lock() {
 }
 
 #[test]
-fn the_header_counts_undeclared_locks_that_are_only_findings() {
+fn an_unclassified_lock_is_listed_once_and_keeps_the_headline_from_reassuring() {
+    let mut objects = cluster();
+    objects.drain(2..objects.len() - 1);
+    let mut assessment = assess(&objects, true);
+    let headline = "<h1>1 lock is unclassified, and may need protection</h1>";
+    assert!(page(&assessment, "", PageMode::File).contains(headline));
+
+    for (name, discovered, reason) in [
+        ("mail-queue-b9w4d", "Lease/mail-queue", "UnclassifiedLease"),
+        ("report-x7k2p", "CronJob/report", "CriticalLockDeleted"),
+    ] {
+        let entry = json!({"metadata": {"name": name, "namespace": "mail", "uid": "u", "labels": {"team": HOSTILE_TEXT}},
+            "spec": {"discovered": discovered, "coordinator": {"lease": {"name": name}}},
+            "status": {"workload": HOSTILE_TEXT, "problems": [{"reason": reason, "message": HOSTILE_TEXT}]}});
+        let entry = DiscoveredLock::read(&entry, &SourceLocation::default(), "team");
+        assessment.discovered.push(entry.unwrap());
+    }
+
+    let page = page(&assessment, "class=Unclassified", PageMode::Served);
+    assert_escaped(&page, 6);
+    assert_eq!(page.matches("class=\"lock row ").count(), 2, "{page}");
+    for expected in [
+        "1 critical lock is no longer declared. 2 locks are unclassified",
+        "3 locks (2 undeclared)",
+        "mail-queue-b9w4d",
+    ] {
+        assert!(page.contains(expected), "{expected}: {page}");
+    }
+}
+
+#[test]
+fn a_served_page_is_valid_only_for_the_rest_of_its_confirmation() {
     let mut assessment = assess(&cluster(), true);
-    assessment.unclassified.clear();
-    assert!(page(&assessment, "", PageMode::File).contains(", 1 undeclared."));
+    for (age, milliseconds) in [(10, 20_000), (3600, 0)] {
+        assessment.confirmed_at = Some(now() - SignedDuration::from_secs(age));
+        let attribute = format!("data-valid-for=\"{milliseconds}\"");
+        assert!(
+            page(&assessment, "", PageMode::Served).contains(&attribute),
+            "{age}"
+        );
+    }
 }
 
 #[test]
@@ -386,6 +431,7 @@ fn page_size_is_bounded_for_ten_thousand_locks() {
         .find(|lock| &*lock.id.name == "ledger-import")
         .unwrap()
         .clone();
+    assessment.unclassified.clear();
     assessment.locks = vec![template; 10_000];
     for (index, lock) in assessment.locks.iter_mut().enumerate() {
         lock.id.name = format!("lock-{index:04}").into();
@@ -416,6 +462,7 @@ fn page_size_is_bounded_for_ten_thousand_locks() {
     );
     assert!(served_page("q=shop/lock-0042").contains("lock-0042<"));
     tags(&served_page("part=99999999"));
+    assert!(served_page("q=lock-0042&part=1").contains("lock-0042<"));
 }
 
 /// The policy's hashes match the inline style and script, and the page needs nothing that the policy blocks.
@@ -475,7 +522,8 @@ fn problems_appear_with_their_fixes() {
     for expected in [
         "<li><b>BypassFound</b>",
         "accepts a risk",
-        "<code># exemptRoles</code>",
+        "Add to the spec of WriteBoundary db",
+        "<code># exemptRoles</code> <button",
         " --fixes</code>",
     ] {
         assert!(
@@ -583,6 +631,6 @@ fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
     let mut assessment = input.evaluate(&options);
     // The sample has no operator, and so no heartbeat.
     assessment.unread.clear();
-    assessment.is_old = false;
+    assessment.doubts.clear();
     render(&assessment, now(), &Filter::from_query(filter), mode)
 }

@@ -37,20 +37,18 @@ pub(super) struct Lane<'a> {
     /// The end of the term, or now for the current term. `None` if the end was not observed.
     pub(super) until: Option<Timestamp>,
     pub(super) is_current: bool,
-    /// The position at which the next owner took over.
-    pub(super) taken_over: Option<Position>,
     /// The interval in which the owner waited for its grant to become active.
     pub(super) waited: Option<Span>,
     /// The interval in which the grant was active.
     pub(super) worked: Option<Span>,
     /// The positions at which boundaries began to admit the owner.
     pub(super) admitted: Vec<Position>,
-    /// The writes refused after the term ended.
+    /// The writes refused during the term, if any were counted.
     pub(super) refused: Option<RefusalsInTerm>,
 }
 
-/// Writes from any client that were refused during the next term. Refusals late in a term may be counted in
-/// the following one.
+/// Writes from any client that were refused during a term. Refusals late in a term may be counted in the
+/// following one.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct RefusalsInTerm {
     pub count: u64,
@@ -188,43 +186,46 @@ impl<'a> Events<'a, '_> {
             term,
             until,
             is_current: self.is_current(term),
-            taken_over: self.terms.get(index + 1).map(|next| axis.at(next.began.0)),
             waited: active.or(until).and_then(|to| axis.span(began, to)),
             worked: active.zip(until).and_then(|(from, to)| axis.span(from, to)),
             admitted: admitted
                 .filter(|at| at.0 >= self.from)
                 .map(|at| axis.at(at.0))
                 .collect(),
-            refused: self.refused_after(index, axis),
+            refused: self.refused_during(index, axis),
         }
     }
 
-    /// The writes that were refused during the term after the one at `index`.
-    fn refused_after(&self, index: usize, axis: &Axis) -> Option<RefusalsInTerm> {
-        let next = self.terms.get(index + 1)?;
-        let within = Span {
-            from: axis.at(next.began.0),
-            to: self.until(next).map_or(100.0, |until| axis.at(until)),
-        };
-
-        if let Some(count) = self.terms[index].refused {
-            return Some(RefusalsInTerm {
-                count,
-                within,
-                last: None,
-            });
-        }
-
-        let during_next_term = || {
+    /// The writes that were refused during the term at `index`.
+    fn refused_during(&self, index: usize, axis: &Axis) -> Option<RefusalsInTerm> {
+        let term = self.terms[index];
+        let reported = || {
             self.refusals
                 .iter()
-                .filter(|refused| refused.epoch == next.epoch)
+                .filter(|refused| refused.epoch == term.epoch)
         };
-        let last = during_next_term().map(|refused| refused.at).max()?;
-        Some(RefusalsInTerm {
-            count: during_next_term().map(|refused| refused.count).sum(),
-            within,
-            last: Some(axis.at(last)),
+        // When a term ends, the operator stores its count with the term before it.
+        let stored = index
+            .checked_sub(1)
+            .and_then(|before| self.terms[before].refused);
+        let count = reported()
+            .map(|refused| refused.count)
+            .fold(0, u64::saturating_add)
+            .max(stored.unwrap_or(0));
+
+        let next_began = self.terms.get(index + 1).map(|next| next.began.0);
+        (count > 0).then(|| RefusalsInTerm {
+            count,
+            within: Span {
+                from: axis.at(term.began.0),
+                to: self
+                    .until(term)
+                    .or(next_began)
+                    .map_or(100.0, |until| axis.at(until)),
+            },
+            last: reported()
+                .map(|refused| axis.at(refused.at))
+                .max_by(f64::total_cmp),
         })
     }
 }

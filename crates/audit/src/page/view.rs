@@ -67,7 +67,7 @@ impl LockView<'_> {
     }
 }
 
-/// Returns the locks, and the unsuppressed findings that no lock's problems state already.
+/// Returns the locks, and the unsuppressed findings that no declared lock's problems state already.
 pub(super) fn join(assessment: &Assessment) -> (Vec<LockView<'_>>, Vec<&LocatedFinding>) {
     let locks: HashMap<_, _> = assessment
         .locks

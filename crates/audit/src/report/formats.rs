@@ -5,10 +5,9 @@ use std::{
     str::FromStr,
 };
 
-use super::{TerminalStyle, json, junit, policy_report, register, sarif, table};
+use super::{TerminalStyle, html, json, junit, policy_report, register, sarif, table};
 use crate::{
     assess::{assessment::Assessment, lookup::AuditOptions},
-    page,
     page::{Filter, PageMode},
 };
 
@@ -74,7 +73,7 @@ impl AuditReport<'_> {
             }
             Format::Html => {
                 let filter = Filter::default();
-                let page = page::render(result, options.now, &filter, PageMode::File);
+                let page = html::render(result, options.now, &filter, PageMode::File);
                 out.write_all(page.as_bytes())
             }
             Format::Markdown => register::write_markdown(out, result, options.now),

@@ -3,6 +3,7 @@
 mod columns;
 mod counts;
 mod formats;
+pub(crate) mod html;
 mod json;
 mod junit;
 mod next_commands;

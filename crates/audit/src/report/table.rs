@@ -463,7 +463,7 @@ fn finding(
     )
 }
 
-fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
+pub(super) fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
     let counts = FindingCounts::new(result);
     let locks = plural(result.locks.len() + undeclared, "lock");
     let mut parts = vec![

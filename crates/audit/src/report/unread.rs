@@ -29,25 +29,30 @@ pub(super) fn summary(files: &FileSummary, unread: &[Unread], list_all: bool) ->
         return text;
     }
 
-    let groups: Vec<_> = unread
-        .chunk_by(|one, other| one.kind == other.kind)
-        .collect();
-    let counts: Vec<_> = groups
-        .iter()
-        .map(|group| count(group.len(), group[0].kind))
-        .collect();
     let hint = if list_all || !is_abridged(unread) {
         ""
     } else {
         " (--list-unread lists all)"
     };
-    let _ = writeln!(text, "Not read: {}{hint}", counts.join(", "));
+    let _ = writeln!(text, "{}{hint}", counts(unread));
 
-    for group in groups {
+    for group in by_kind(unread) {
         write_group(&mut text, group, list_all);
     }
 
     text
+}
+
+fn by_kind(unread: &[Unread]) -> impl Iterator<Item = &[Unread]> {
+    unread.chunk_by(|one, other| one.kind == other.kind)
+}
+
+/// The line that counts the unread input.
+pub(super) fn counts(unread: &[Unread]) -> String {
+    let counts: Vec<_> = by_kind(unread)
+        .map(|group| count(group.len(), group[0].kind))
+        .collect();
+    format!("Not read: {}", counts.join(", "))
 }
 
 /// Writes the line that counts the input that was read.

@@ -34,7 +34,7 @@ use super::{
     orphans::{self, Existing},
 };
 use crate::{
-    assess::{read, read::AuditItem},
+    assess::{discovered::DiscoveredLock, read, read::AuditItem},
     inventory::{Declarations, InventoryFact},
     labels::DEFAULT_TEAM_LABEL,
 };
@@ -59,6 +59,8 @@ pub struct ClusterReader {
     pub team_label: String,
     /// Notes on kinds that were skipped without failing the audit.
     pub notes: Vec<String>,
+    /// The operator's entries for undeclared locks among the FencedLocks listed so far.
+    pub(crate) discovered: Vec<DiscoveredLock>,
 }
 
 impl ClusterReader {
@@ -89,6 +91,7 @@ impl ClusterReader {
             existing: Existing::default(),
             team_label: DEFAULT_TEAM_LABEL.to_owned(),
             notes: Vec::new(),
+            discovered: Vec::new(),
         }
     }
 
@@ -264,6 +267,7 @@ impl ClusterReader {
             };
 
             for object in page.items {
+                self.discovered.extend(self.discovered_lock(&object));
                 if let Some(item) = self.extract::<K>(object) {
                     self.record_declaration(&item);
                     all.push(item);
@@ -299,6 +303,11 @@ impl ClusterReader {
         let mut item = read::extract(&object, &self.place, &"".into())?;
         item.keep_only_label(&self.team_label);
         Some(item)
+    }
+
+    /// Reads an object if it is the operator's entry for an undeclared lock.
+    pub(crate) fn discovered_lock(&self, object: &Value) -> Option<DiscoveredLock> {
+        DiscoveredLock::read(object, &self.place, &self.team_label)
     }
 
     /// Fails if the namespace does not exist, because auditing it would report no findings.

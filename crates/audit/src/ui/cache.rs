@@ -2,14 +2,14 @@
 //!
 //! FencedLocks and WriteBoundaries are watched. The objects that reveal undeclared locks are listed
 //! periodically while the page is in use, and the installation is polled. If a read fails, the cached data is
-//! kept and the page shows its age.
+//! kept and the page says that it is out of date.
 
 use std::{
     collections::BTreeMap,
     pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -26,44 +26,46 @@ use futures::StreamExt;
 use indicatif::ProgressBar;
 use k8s_openapi::jiff::Timestamp;
 use kube::{
-    Resource,
+    Resource, ResourceExt,
     api::DynamicObject,
-    runtime::{
-        WatchStreamExt,
-        watcher::{self, Event, watcher},
-    },
+    runtime::watcher::{self, Event, watcher},
 };
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     task::yield_now,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
+use super::freshness::{Failure, Freshness, Source};
 use crate::{
     assess::{
-        assessment::Assessment, cluster::admission_guards, input::AuditInput, lookup::AuditOptions,
-        read::AuditItem,
+        assessment::Assessment, cluster::admission_guards, discovered::DiscoveredLock,
+        input::AuditInput, lookup::AuditOptions, read::AuditItem,
     },
     scan::{ClusterReader, ScanError},
 };
 
 /// The minimum interval between cache versions.
 const MIN_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
-/// The longest wait for a change before a new version is published anyway, because proofs expire over time.
-const MAX_UPDATE_INTERVAL: Duration = Duration::from_mins(1);
+/// The longest wait for a change before a new version is published anyway, because proofs expire over time, and
+/// a page stays green only with recent evidence.
+const MAX_UPDATE_INTERVAL: Duration = Duration::from_secs(5);
+/// The delay before a failed list is repeated.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The backoff after a failed watch, which spares an unhealthy API server repeated lists.
 const WATCH_BACKOFF: ExponentialBuilder = ExponentialBuilder::new()
-    .with_min_delay(Duration::from_secs(5))
+    .with_min_delay(RETRY_DELAY)
     .with_max_delay(RELIST_INTERVAL)
     .without_max_times();
 /// The refresh interval for kinds that are not watched.
 const RELIST_INTERVAL: Duration = Duration::from_mins(5);
+/// The time that a refresh of those kinds may take, and the delay before a failed one is repeated.
+const RELIST_MARGIN: Duration = Duration::from_mins(1);
 /// The refresh interval for the operators' heartbeats and the admission guards.
 const INSTALLATION_INTERVAL: Duration = Duration::from_secs(10);
-/// The server-side watch timeout in seconds. Restarting the watch detects a dead connection, for example
-/// after a laptop's sleep.
-const WATCH_TIMEOUT_SECONDS: u32 = 20;
+/// The server-side watch timeout in seconds. Each restart of a watch confirms that the connection works.
+const WATCH_TIMEOUT_SECONDS: u32 = 10;
 /// The read timeout, after which a silent connection is considered dead.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -72,59 +74,87 @@ pub struct ClusterCache {
     reader: ClusterReader,
     state: Arc<Mutex<CacheState>>,
     changed: Notify,
+    /// Signals that a watch works again, so that the polled kinds are read at once.
+    recovered: watch::Sender<()>,
     /// Incremented when the page may have changed. Each subscriber is a connected browser.
     pub version: watch::Sender<u64>,
     /// Notified on each page request.
     pub(super) page_requested: Notify,
 }
 
-const LOCKS: &str = "FencedLocks";
-const BOUNDARIES: &str = "WriteBoundaries";
-/// The label for the kinds that are polled instead of watched.
-const UNDECLARED: &str = "Undeclared locks";
+/// The watched objects.
+#[derive(Clone, Default)]
+struct Watched {
+    declared: BTreeMap<ObjectId, Arc<AuditItem>>,
+    discovered: BTreeMap<ObjectId, DiscoveredLock>,
+}
 
-type DeclaredObjects = BTreeMap<ObjectId, Arc<AuditItem>>;
+impl Watched {
+    fn replace_kind(&mut self, kind: &str, mut listed: Self) {
+        self.declared.retain(|id, _| *id.kind != *kind);
+        self.declared.append(&mut listed.declared);
+        self.discovered.retain(|id, _| *id.kind != *kind);
+        self.discovered.append(&mut listed.discovered);
+    }
+
+    fn remove<K: Resource<DynamicType = ()>>(&mut self, object: &DynamicObject) {
+        let id = ObjectId {
+            kind: K::kind(&()).as_ref().into(),
+            namespace: object.namespace().unwrap_or_default().into(),
+            name: object.name_any().into(),
+        };
+        self.declared.remove(&id);
+        self.discovered.remove(&id);
+    }
+}
 
 #[derive(Clone)]
 struct CacheState {
-    declared: DeclaredObjects,
+    watched: Watched,
     installation: Installation,
+    freshness: Freshness,
     undeclared: Arc<Vec<AuditItem>>,
+    undeclared_listed_at: Timestamp,
+    /// The error of the last attempt to list `undeclared`.
+    undeclared_error: Option<String>,
     /// Notes on the kinds that were skipped, with reasons.
     notes: Vec<String>,
-    /// The time at which each category of objects was last known to be up to date.
-    synced_at: BTreeMap<&'static str, Timestamp>,
-    /// The current read error of each failing category.
-    errors: BTreeMap<&'static str, String>,
 }
 
 impl CacheState {
-    /// Messages about stale or missing data.
-    fn warnings(&self, now: Timestamp) -> Vec<String> {
-        let stale = self.synced_at.iter().filter_map(|(category, synced_at)| {
-            // Allow time for a refresh to finish.
-            let is_overdue = *category == UNDECLARED
-                && *synced_at < now - (RELIST_INTERVAL + MAX_UPDATE_INTERVAL);
-            let overdue_hint = is_overdue.then_some(
-                "they are refreshed only while the page is in use. Reload it in a moment",
-            );
-            let cause = self
-                .errors
-                .get(category)
-                .map(String::as_str)
-                .or(overdue_hint)?;
-            Some(format!(
-                "{category} are shown as they were at {}: {cause}",
-                truncate_to_seconds(*synced_at)
-            ))
-        });
+    /// Says that the unwatched kinds are outdated. No verdict depends on them.
+    fn undeclared_note(&self, now: Timestamp) -> Option<String> {
+        let is_overdue = self.undeclared_listed_at < now - (RELIST_INTERVAL + RELIST_MARGIN);
+        let overdue_hint = is_overdue.then_some("they are refreshed only while the page is in use");
+        let cause = self.undeclared_error.as_deref().or(overdue_hint)?;
 
-        stale.chain(self.notes.iter().cloned()).collect()
+        Some(format!(
+            "Leases and workloads were last scanned for locks at {}: {cause}",
+            truncate_to_seconds(self.undeclared_listed_at)
+        ))
     }
 
-    fn is_stale(&self) -> bool {
-        self.errors.keys().any(|category| *category != UNDECLARED)
+    /// Adds what only the cache knows to its assessment.
+    fn complete(self, assessment: &mut Assessment, now: Timestamp) {
+        assessment.skipped_checks.extend(self.undeclared_note(now));
+        assessment.confirmed_at = self.freshness.confirmed_at();
+
+        // The notes on the installation would only repeat the outage.
+        if let Some(notice) = self.freshness.notice(now) {
+            assessment.doubts = vec![notice];
+            assessment.unread.clone_from(&assessment.doubts);
+            assessment
+                .skipped_checks
+                .extend(self.freshness.last_error().map(str::to_owned));
+        }
+
+        assessment.skipped_checks.extend(self.notes);
+        assessment.discovered = self.watched.discovered.into_values().collect();
     }
+}
+
+fn is_forbidden(error: &watcher::Error) -> bool {
+    matches!(apiserver::watch_error_status(error), Some((403, _)))
 }
 
 fn id(entry: &AuditItem) -> Option<&ObjectId> {
@@ -142,28 +172,41 @@ impl ClusterCache {
         progress: &ProgressBar,
     ) -> Result<Self, ScanError> {
         let started_at = Timestamp::now();
-        let (declared, undeclared): (Vec<_>, Vec<_>) = reader
+        let (declared, mut undeclared): (Vec<_>, Vec<_>) = reader
             .list_all(progress)
             .await?
             .into_iter()
             .partition(|entry| id(entry).is_some());
 
+        let discovered: BTreeMap<_, _> = std::mem::take(&mut reader.discovered)
+            .into_iter()
+            .map(|lock| (lock.id.clone(), lock))
+            .collect();
+        // The page shows the problems of these entries from the watch.
+        undeclared.retain(|item| {
+            item.identity()
+                .is_none_or(|(id, _)| !discovered.contains_key(id))
+        });
+
         let installation = reader
             .installation(admission_guards(declared.iter()).into_values().collect())
             .await;
 
+        let declared = declared
+            .into_iter()
+            .filter_map(|entry| Some((id(&entry)?.clone(), Arc::new(entry))))
+            .collect();
         let state = CacheState {
+            watched: Watched {
+                declared,
+                discovered,
+            },
             installation,
-            declared: declared
-                .into_iter()
-                .filter_map(|entry| Some((id(&entry)?.clone(), Arc::new(entry))))
-                .collect(),
+            freshness: Freshness::new(started_at),
             undeclared: Arc::new(undeclared),
+            undeclared_listed_at: started_at,
+            undeclared_error: None,
             notes: std::mem::take(&mut reader.notes),
-            synced_at: [LOCKS, BOUNDARIES, UNDECLARED]
-                .map(|category| (category, started_at))
-                .into(),
-            errors: BTreeMap::new(),
         };
 
         let state = Arc::new(Mutex::new(state));
@@ -172,6 +215,7 @@ impl ClusterCache {
             reader,
             state,
             changed: Notify::new(),
+            recovered: watch::Sender::new(()),
             version,
             page_requested: Notify::new(),
         })
@@ -185,8 +229,8 @@ impl ClusterCache {
     /// Keeps the cache up to date. Never returns.
     pub async fn keep_updated(&self) {
         tokio::join!(
-            self.watch::<FencedLock>(LOCKS),
-            self.watch::<WriteBoundary>(BOUNDARIES),
+            self.watch::<FencedLock>(Source::Locks),
+            self.watch::<WriteBoundary>(Source::Boundaries),
             self.relist_periodically(),
             self.poll_installation(),
             self.publish_versions()
@@ -199,6 +243,7 @@ impl ClusterCache {
         let state = self.state.lock().clone();
 
         let items = state
+            .watched
             .declared
             .values()
             .map(AsRef::as_ref)
@@ -219,34 +264,46 @@ impl ClusterCache {
         };
 
         let mut assessment = input.evaluate(&options);
-        assessment.unread.extend(state.warnings(now));
-        assessment.is_old |= state.is_stale();
+        state.complete(&mut assessment, now);
         assessment
-    }
-
-    fn declared<K: Resource<DynamicType = ()>>(
-        &self,
-        object: DynamicObject,
-    ) -> Option<(ObjectId, Arc<AuditItem>)> {
-        let object = serde_json::to_value(object).ok()?;
-        let entry = self.reader.extract::<K>(object)?;
-        Some((id(&entry)?.clone(), Arc::new(entry)))
     }
 
     /// Polls, because a heartbeat expires without an event.
     async fn poll_installation(&self) {
+        let mut recovered = self.recovered.subscribe();
+        let mut due = Instant::now() + INSTALLATION_INTERVAL;
         loop {
-            sleep(INSTALLATION_INTERVAL).await;
-            let guards = admission_guards(self.state.lock().declared.values().map(AsRef::as_ref));
+            drop(timeout_at(due, recovered.changed()).await);
+            due = Instant::now() + INSTALLATION_INTERVAL;
+            let started_at = Timestamp::now();
+            let guards = {
+                let state = self.state.lock();
+                if !state.freshness.are_watches_current(started_at) {
+                    continue;
+                }
+                admission_guards(state.watched.declared.values().map(AsRef::as_ref))
+            };
 
             let mut installation = self
                 .reader
                 .installation(guards.into_values().collect())
                 .await;
 
+            // A reading that overlaps an outage has only that outage's errors.
             let mut state = self.state.lock();
+            if !state.freshness.are_watches_current(Timestamp::now())
+                || recovered.has_changed().unwrap_or(false)
+            {
+                continue;
+            }
+
             installation.keep_faults_of(&state.installation);
-            if std::mem::replace(&mut state.installation, installation) != state.installation {
+            let has_recovered = state
+                .freshness
+                .record_read(Source::Installation, started_at);
+            if std::mem::replace(&mut state.installation, installation) != state.installation
+                || has_recovered
+            {
                 self.changed.notify_one();
             }
         }
@@ -263,98 +320,156 @@ impl ClusterCache {
     }
 
     /// Watches one kind. Relists after a failure, because only a list guarantees that no change was missed.
-    async fn watch<K: Resource<DynamicType = ()>>(&self, category: &'static str) {
+    async fn watch<K: Resource<DynamicType = ()>>(&self, source: Source) {
         let state = Arc::clone(&self.state);
-        let is_watched = Arc::new(AtomicBool::new(false));
-        let watch_started = Arc::clone(&is_watched);
+        let watches = Arc::new(AtomicUsize::new(0));
+        let accepted = Arc::clone(&watches);
         let reader = self.reader.with_watch_callback(move || {
-            state.lock().synced_at.insert(category, Timestamp::now());
-            watch_started.store(true, Ordering::Relaxed);
+            // The first watch follows a list. Each further one shows that its predecessor has ended normally.
+            if accepted.fetch_add(1, Ordering::Relaxed) > 0 {
+                state
+                    .lock()
+                    .freshness
+                    .record_resumed_watch(source, Timestamp::now());
+            }
         });
 
         let mut backoff = WATCH_BACKOFF.build();
         loop {
-            let config = watcher::Config::default().timeout(WATCH_TIMEOUT_SECONDS);
-            let mut events = pin!(watcher(reader.api::<K>(), config).default_backoff());
-            let mut listed = DeclaredObjects::new();
-            while let Some(event) = events.next().await {
-                // Yield, so that a long list does not delay page requests.
-                yield_now().await;
-                match event {
-                    Ok(event) => self.apply_event::<K>(category, event, &mut listed),
-                    Err(watcher::Error::InitialListFailed(error)) => {
-                        self.record_error(category, self.reader.list_error::<K>(error).to_string());
-                        break;
-                    }
-                    Err(error @ watcher::Error::WatchStartFailed(_)) => {
-                        // A user with permission to list but not to watch still sees changes, with a delay.
-                        let is_forbidden = apiserver::watch_error_status(&error)
-                            .is_some_and(|(code, _)| code == 403);
-                        let hint = if is_forbidden {
-                            backoff = WATCH_BACKOFF.with_min_delay(RELIST_INTERVAL).build();
-                            format!(
-                                ". The \"watch\" permission on {} is required",
-                                K::plural(&())
-                            )
-                        } else {
-                            String::new()
-                        };
-                        self.record_error(category, apiserver::watch_error_message(&error) + &hint);
-                        break;
-                    }
-                    // The watcher restarts an interrupted watch automatically.
-                    Err(_) => {}
-                }
-            }
-
-            // Reset the backoff only if a watch started. A successful list is not enough, because lists are
-            // the expensive part.
-            if is_watched.swap(false, Ordering::Relaxed) {
+            let error = self.follow::<K>(&reader, source).await;
+            if watches.swap(0, Ordering::Relaxed) > 1 {
                 backoff = WATCH_BACKOFF.build();
             }
-            sleep(backoff.next().unwrap_or(RELIST_INTERVAL)).await;
+
+            // Lists are the expensive part, so the backoff grows while they succeed and no watch lasts.
+            let delay = match &error {
+                None | Some(watcher::Error::InitialListFailed(_)) => RETRY_DELAY,
+                // A user with permission to list but not to watch still sees changes, with a delay.
+                Some(error) if is_forbidden(error) => RELIST_INTERVAL,
+                Some(_) => backoff.next().unwrap_or(RELIST_INTERVAL),
+            };
+
+            let failure = error.map_or(Failure::Unconfirmed, |error| self.failure::<K>(error));
+            self.state.lock().freshness.record_failure(source, failure);
+            self.changed.notify_one();
+            sleep(delay).await;
         }
     }
 
-    fn apply_event<K: Resource<DynamicType = ()>>(
+    /// Lists one kind and applies its changes, until an error. Returns `None` if the watch falls silent instead.
+    async fn follow<K: Resource<DynamicType = ()>>(
         &self,
-        category: &'static str,
-        event: Event<DynamicObject>,
-        listed: &mut DeclaredObjects,
-    ) {
-        match event {
-            Event::Init => return listed.clear(),
-            Event::InitApply(object) => return listed.extend(self.declared::<K>(object)),
-            Event::InitDone => {
-                let mut state = self.state.lock();
-                state.declared.retain(|id, _| *id.kind != *K::kind(&()));
-                state.declared.append(listed);
-                state.errors.remove(category);
-                state.synced_at.insert(category, Timestamp::now());
-            }
-            Event::Apply(object) => {
-                let object = self.declared::<K>(object);
-                self.state.lock().declared.extend(object);
-            }
-            Event::Delete(object) => {
-                if let Some((id, _)) = self.declared::<K>(object) {
-                    self.state.lock().declared.remove(&id);
+        reader: &ClusterReader,
+        source: Source,
+    ) -> Option<watcher::Error> {
+        let config = watcher::Config::default().timeout(WATCH_TIMEOUT_SECONDS);
+        let mut events = pin!(watcher(reader.api::<K>(), config));
+        let mut listed = Some(Watched::default());
+
+        while listed.is_some()
+            || self
+                .state
+                .lock()
+                .freshness
+                .is_current(source, Timestamp::now())
+        {
+            // Yield, so that a long list does not delay page requests.
+            yield_now().await;
+            if let Ok(event) = timeout(MIN_UPDATE_INTERVAL, events.next()).await {
+                match event? {
+                    Ok(event) => self.apply_event::<K>(source, event, &mut listed),
+                    Err(error) => return Some(error),
                 }
             }
         }
+        None
+    }
+
+    /// Tells an error that the user must act on from one that ends by itself.
+    fn failure<K: Resource<DynamicType = ()>>(&self, error: watcher::Error) -> Failure {
+        let is_refused = matches!(
+            apiserver::watch_error_status(&error),
+            Some((401 | 403 | 404, _))
+        );
+        let plural = K::plural(&());
+        let message = match error {
+            watcher::Error::InitialListFailed(error) => {
+                self.reader.list_error::<K>(error).to_string()
+            }
+            error if is_forbidden(&error) => format!(
+                "{}. The \"watch\" permission on {plural} is required",
+                apiserver::watch_error_message(&error)
+            ),
+            error => format!(
+                "{plural} cannot be watched: {}",
+                apiserver::watch_error_message(&error)
+            ),
+        };
+
+        if is_refused {
+            Failure::Refused(message)
+        } else {
+            Failure::Unavailable(message)
+        }
+    }
+
+    /// `listed` collects the objects of a list that is in progress.
+    fn apply_event<K: Resource<DynamicType = ()>>(
+        &self,
+        source: Source,
+        event: Event<DynamicObject>,
+        listed: &mut Option<Watched>,
+    ) {
+        match event {
+            Event::Init => return *listed = Some(Watched::default()),
+            Event::InitApply(object) => {
+                return self.insert::<K>(listed.get_or_insert_default(), object);
+            }
+            Event::InitDone => {
+                let mut state = self.state.lock();
+                state
+                    .watched
+                    .replace_kind(&K::kind(&()), listed.take().unwrap_or_default());
+                if state.freshness.record_read(source, Timestamp::now()) {
+                    self.recovered.send_replace(());
+                }
+            }
+            Event::Apply(object) => {
+                // A class turns the operator's entry into a declaration.
+                let watched = &mut self.state.lock().watched;
+                watched.remove::<K>(&object);
+                self.insert::<K>(watched, object);
+            }
+            Event::Delete(object) => self.state.lock().watched.remove::<K>(&object),
+        }
 
         self.changed.notify_one();
     }
 
-    fn record_error(&self, category: &'static str, cause: String) {
-        self.state.lock().errors.insert(category, cause);
-        self.changed.notify_one();
+    fn insert<K: Resource<DynamicType = ()>>(&self, watched: &mut Watched, object: DynamicObject) {
+        let Ok(object) = serde_json::to_value(object) else {
+            return;
+        };
+
+        if let Some(lock) = self.reader.discovered_lock(&object) {
+            watched.discovered.insert(lock.id.clone(), lock);
+        } else if let Some(entry) = self.reader.extract::<K>(object)
+            && let Some(id) = id(&entry)
+        {
+            watched.declared.insert(id.clone(), Arc::new(entry));
+        }
     }
 
     /// Periodically relists the unwatched kinds while the page is in use.
     async fn relist_periodically(&self) {
         loop {
-            sleep(RELIST_INTERVAL).await;
+            let has_failed = self.state.lock().undeclared_error.is_some();
+            sleep(if has_failed {
+                RELIST_MARGIN
+            } else {
+                RELIST_INTERVAL
+            })
+            .await;
             // A browser without JavaScript does not subscribe, so a page request also counts as use.
             while self.version.receiver_count() == 0
                 && timeout(MIN_UPDATE_INTERVAL, self.page_requested.notified())
@@ -366,6 +481,7 @@ impl ClusterCache {
             let mut reader = self.reader.fresh();
             self.state
                 .lock()
+                .watched
                 .declared
                 .values()
                 .for_each(|entry| reader.record_declaration(entry));
@@ -375,15 +491,10 @@ impl ClusterCache {
                     let mut state = self.state.lock();
                     state.undeclared = Arc::new(undeclared);
                     state.notes = reader.notes;
-                    state.errors.remove(UNDECLARED);
-                    state.synced_at.insert(UNDECLARED, started_at);
+                    state.undeclared_error = None;
+                    state.undeclared_listed_at = started_at;
                 }
-                Err(error) => drop(
-                    self.state
-                        .lock()
-                        .errors
-                        .insert(UNDECLARED, error.to_string()),
-                ),
+                Err(error) => self.state.lock().undeclared_error = Some(error.to_string()),
             }
 
             self.changed.notify_one();
@@ -467,7 +578,7 @@ pub(super) mod tests {
             (4..=6).contains(&lists_in_first_minute),
             "{lists_in_first_minute}"
         );
-        assert!(cache.evaluate().is_old);
+        assert_eq!(cache.evaluate().doubts.len(), 1);
         listed.lock().clear();
         keep_updated(&cache, Duration::from_hours(2)).await;
         let lists_in_two_hours = listed.lock()["fencedlocks"];
@@ -479,50 +590,54 @@ pub(super) mod tests {
 
     /// A watch without events still confirms that the cache is up to date.
     #[tokio::test(start_paused = true)]
-    async fn restarted_watch_refreshes_the_last_seen_time() {
+    async fn a_watch_resumes_without_a_list_unless_the_machine_has_slept() {
         let (cache, listed) = empty_cluster(200).await;
+        let loaded_at = cache.evaluate().confirmed_at;
         let mut updating = pin!(cache.keep_updated());
-        timeout(Duration::from_secs(5), &mut updating)
+        timeout(Duration::from_secs(35), &mut updating)
             .await
             .unwrap_err();
-        let stale = Timestamp::UNIX_EPOCH;
-        cache.state.lock().synced_at.insert(LOCKS, stale);
-        cache.record_error(LOCKS, "away".into());
         let assessment = cache.evaluate();
+        assert!(assessment.doubts.is_empty() && assessment.confirmed_at > loaded_at);
+        assert_eq!(listed.lock()["fencedlocks"], 2);
+
+        cache.state.lock().freshness = Freshness::new(Timestamp::UNIX_EPOCH);
         assert_eq!(
-            (assessment.is_old, &*assessment.unread),
-            (
-                true,
-                &["FencedLocks are shown as they were at 1970-01-01T00:00:00Z: away".to_owned()][..]
-            )
+            cache.evaluate().doubts,
+            [
+                "The cluster may have changed since 1970-01-01T00:00:00Z. The page keeps trying to reach the API server."
+            ]
         );
+
         timeout(Duration::from_secs(30), &mut updating)
             .await
             .unwrap_err();
-        assert!(cache.state.lock().synced_at[LOCKS] > stale);
-        assert_eq!(
-            listed.lock()["fencedlocks"],
-            2,
-            "an expired watch resumes without a list"
+        assert_eq!(cache.evaluate().doubts, Vec::<String>::new());
+        assert_eq!(listed.lock()["fencedlocks"], 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_forbidden_watch_names_the_permission() {
+        let (cache, _) = empty_cluster(403).await;
+        keep_updated(&cache, Duration::from_mins(1)).await;
+        let doubts = cache.evaluate().doubts;
+        assert!(
+            doubts[0].contains("The \"watch\" permission on "),
+            "{doubts:?}"
         );
     }
 
     #[tokio::test]
     async fn stale_undeclared_locks_are_reported_with_their_age() {
         let (cache, _) = empty_cluster(200).await;
-        assert_eq!(cache.evaluate().unread, Vec::<String>::new());
-        cache
-            .state
-            .lock()
-            .synced_at
-            .insert(UNDECLARED, Timestamp::UNIX_EPOCH);
+        assert_eq!(cache.evaluate().skipped_checks, Vec::<String>::new());
+
+        cache.state.lock().undeclared_listed_at = Timestamp::UNIX_EPOCH;
         let assessment = cache.evaluate();
+        assert_eq!(assessment.doubts, Vec::<String>::new());
         assert!(
-            !assessment.is_old
-                && assessment.unread[0]
-                    .starts_with("Undeclared locks are shown as they were at 1970"),
-            "{:?}",
-            assessment.unread
+            assessment.skipped_checks[0].contains("last scanned for locks at 1970"),
+            "{assessment:?}"
         );
     }
 }

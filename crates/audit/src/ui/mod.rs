@@ -1,10 +1,11 @@
 //! The server behind `fencedlock ui`: a live, read-only page of a cluster's locks for one local user.
 //!
-//! `cache` holds the cluster's objects and audits them, `auth` authenticates requests, and `server` serves
-//! HTTP. Rendering is in [`crate::page`].
+//! `cache` holds the cluster's objects and audits them, `freshness` decides whether they are current,
+//! `auth` authenticates requests, and `server` serves HTTP. Rendering is in [`crate::page`].
 
 mod auth;
 mod cache;
+mod freshness;
 mod server;
 
 pub use auth::Authenticator;

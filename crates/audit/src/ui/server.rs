@@ -29,6 +29,7 @@ use crate::{
     assess::assessment::Assessment,
     page,
     page::{Filter, PageMode, SCRIPT, STYLE},
+    report::html,
 };
 
 /// The shared state of the HTTP server.
@@ -86,7 +87,7 @@ impl UiServer {
         let filter = Filter::from_query(query);
         let assessment = self.assessment().await?;
 
-        let render = move || page::render(&assessment, Timestamp::now(), &filter, PageMode::Served);
+        let render = move || html::render(&assessment, Timestamp::now(), &filter, PageMode::Served);
         spawn_blocking(render).await
     }
 

@@ -30,6 +30,8 @@ pub struct Installation {
 pub struct Note {
     /// Whether no operator is running. The other notes describe what could not be determined.
     pub is_outage: bool,
+    /// Whether it means that no operator is known to keep the statuses up to date.
+    pub is_about_operator: bool,
     pub text: String,
 }
 
@@ -56,8 +58,9 @@ impl Installation {
 
     /// The notes for the locks of some namespaces, each given with the time of its latest status.
     pub fn notes(&self, namespaces: &BTreeMap<&str, Option<Timestamp>>) -> Vec<Note> {
-        let unknown = |text| Note {
+        let unknown = |is_about_operator, text| Note {
             is_outage: false,
+            is_about_operator,
             text,
         };
         let mut notes = match &self.leases {
@@ -75,9 +78,10 @@ impl Installation {
                     .collect()
             }
             Err(_) if namespaces.is_empty() => Vec::new(),
-            Err(cause) => vec![unknown(format!(
-                "cannot tell whether an operator is running: {cause}"
-            ))],
+            Err(cause) => vec![unknown(
+                true,
+                format!("cannot tell whether an operator is running: {cause}"),
+            )],
         };
 
         let causes: BTreeSet<_> = self
@@ -92,9 +96,10 @@ impl Installation {
             })
             .collect();
         notes.extend(causes.into_iter().map(|cause| {
-            unknown(format!(
-                "cannot tell whether the admission policies are still in force: {cause}"
-            ))
+            unknown(
+                false,
+                format!("cannot tell whether the admission policies are still in force: {cause}"),
+            )
         }));
 
         notes
@@ -128,6 +133,7 @@ fn operator_note(liveness: Liveness<'_>, namespaces: &[&str]) -> Option<Note> {
 
     Some(Note {
         is_outage: matches!(liveness, Liveness::Stopped { .. }),
+        is_about_operator: true,
         text,
     })
 }

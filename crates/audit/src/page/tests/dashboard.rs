@@ -101,7 +101,10 @@ fn counts_come_first_and_select_their_locks() {
     let page = cluster_page(&objects, "", PageMode::File);
     save("300.html", &page);
     let header = page.split_once("<form").unwrap().0;
-    for (protection, count) in Protection::ALL.into_iter().zip([4, 2, 2, 2, 49, 192, 49]) {
+    let declared = Protection::ALL
+        .into_iter()
+        .filter(|protection| *protection != Protection::Unclassified);
+    for (protection, count) in declared.zip([4, 2, 2, 2, 49, 192, 49]) {
         let label = protection.label();
         assert!(
             header.contains(&format!("<b>{count}</b> <span class=\"icon\">{label}<")),
@@ -152,8 +155,8 @@ fn a_short_page_states_each_problem_once_and_shows_its_timelines() {
         assert_eq!(page.matches(once).count(), 1, "{once} in {page}");
     }
     for absent in [
-        "BoundaryViolated",
-        "AllBoundariesProven",
+        ">BoundaryViolated",
+        ">AllBoundariesProven",
         "PROVEN",
         "status.observed",
         " --fixes",
@@ -164,7 +167,7 @@ fn a_short_page_states_each_problem_once_and_shows_its_timelines() {
     }
     assert!(page.contains("id=\"shop/ledger-import\" open "), "{page}");
     let page = cluster_page(&samples[3], "", PageMode::File);
-    assert_eq!(page.matches("NoBoundaryRegistered").count(), 1, "{page}");
+    assert_eq!(page.matches(">NoBoundaryRegistered").count(), 1, "{page}");
 }
 
 #[test]

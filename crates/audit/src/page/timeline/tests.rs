@@ -108,17 +108,13 @@ fn short_and_long_terms_are_both_visible() {
         width(short),
         width(long)
     );
-    assert_eq!(long.refused.unwrap().count, 0);
-    // The refusals of both boundaries appear in the former owner's row, after its term.
-    let refused = short.refused.unwrap();
+    assert_eq!((long.refused, short.refused), (None, None));
+    // The refusals of both boundaries appear in the term in which they happened.
+    let refused = current.refused.unwrap();
     assert_eq!(refused.count, 6);
     assert_eq!(timeline.refusals, [refused.last.unwrap(); 2]);
     assert!(refused.last.unwrap() > short.worked.unwrap().to && refused.within.to > 99.9);
     assert_eq!(current.admitted, [current.waited.unwrap().to; 2]);
-    assert_eq!(
-        (current.refused, short.taken_over),
-        (None, current.waited.map(|span| span.from))
-    );
 }
 
 /// No bar is drawn between terms, or for a term whose end is unknown.
@@ -134,7 +130,7 @@ fn unobserved_periods_remain_gaps() {
     let [first, second, last] = &timeline.lanes[..] else {
         panic!("{timeline:?}")
     };
-    assert!(first.worked.is_none() && first.waited.unwrap().to < first.taken_over.unwrap());
+    assert!(first.worked.is_none() && first.waited.unwrap().to < 100.0);
     assert_eq!(
         (second.worked, second.until, last.worked, last.until),
         (None, None, None, None)
@@ -160,15 +156,6 @@ fn positions_stay_on_the_axis_when_the_clock_goes_backwards() {
     .unwrap();
     assert_eq!(timeline.lanes.len(), 10);
     timeline.lanes.iter().for_each(assert_spans_ordered);
-    let positions = timeline.lanes.iter().flat_map(|lane| {
-        [
-            lane.taken_over,
-            lane.refused.and_then(|refused| refused.last),
-        ]
-    });
-    assert!(
-        positions
-            .flatten()
-            .all(|position| (0.0..=100.0001).contains(&position))
-    );
+    let mut positions = timeline.lanes.iter().filter_map(|lane| lane.refused?.last);
+    assert!(positions.all(|position| (0.0..=100.0001).contains(&position)));
 }
