@@ -9,6 +9,7 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use fencedlock_testkit::{TIMEOUT, eventually_blocking};
 use serde_json::{Value, json};
 
@@ -170,6 +171,46 @@ impl Browser {
     pub fn open_tab(&self) {
         let open_tab = self.call("POST", "/window/new", &json!({"type": "tab"}));
         self.call("POST", "/window", &json!({"handle": open_tab["handle"]}));
+    }
+
+    /// Switches to the tab that was opened first.
+    pub fn return_to_first_tab(&self) {
+        let handles = self.call("GET", "/window/handles", &Value::Null);
+        self.call("POST", "/window", &json!({"handle": handles[0]}));
+    }
+
+    pub fn back(&self) {
+        self.call("POST", "/back", &json!({}));
+    }
+
+    /// Sends a command of the Chrome DevTools Protocol.
+    pub fn devtools(&self, command: &str, parameters: Value) {
+        self.call(
+            "POST",
+            "/goog/cdp/execute",
+            &json!({"cmd": command, "params": parameters}),
+        );
+    }
+
+    /// Saves a picture of the window if `SCREENSHOTS` names a directory.
+    pub fn screenshot(&self, name: &str) {
+        if let Some(directory) = std::env::var_os("SCREENSHOTS") {
+            let picture = self.call("GET", "/screenshot", &Value::Null);
+            let picture = BASE64_STANDARD.decode(picture.as_str().unwrap()).unwrap();
+            std::fs::write(Path::new(&directory).join(format!("{name}.png")), picture).unwrap();
+        }
+    }
+
+    /// Waits until a JavaScript expression has this value.
+    pub fn wait_for_value(&self, expression: &str, expected: Value) {
+        eventually_blocking(&format!("{expression} to be {expected}"), || {
+            let value = self.script(&format!("return {expression}"));
+            if value == expected {
+                Ok(())
+            } else {
+                Err(format!("{value} in {}", self.text()))
+            }
+        });
     }
 
     pub fn reload(&self) {

@@ -1,10 +1,14 @@
 //! `fencedlock ui` with the chart's audit role: the pages in a real browser, and the errors when the cluster
-//! is unreachable.
+//! is unreachable. Set `SCREENSHOTS=DIRECTORY` to save pictures of the pages.
+
+mod dashboard;
+mod freshness;
+mod report;
 
 use std::{
     io::{BufRead, BufReader, Read},
     os::unix::fs::PermissionsExt,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, ChildStdout, Command, Stdio},
 };
 
@@ -70,6 +74,88 @@ impl Drop for Ui {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Starts the UI for the lab's namespace, and opens it in a browser.
+fn open(lab: &Lab, kubeconfig: &Path) -> (Ui, Browser) {
+    let mut ui = Ui::start(command(kubeconfig, &["-n", &lab.namespace, "--no-browser"]));
+    let browser = Browser::start();
+    browser.navigate(&ui.address());
+    (ui, browser)
+}
+
+/// A user with the chart's ClusterRole `fencedlock-view` in the lab's namespace only.
+fn viewer(lab: &Lab) -> PathBuf {
+    lab.kubeconfig_of("viewer", || {
+        let namespace = &lab.namespace;
+        // The default group would let the users of other tests read this heartbeat.
+        let values = format!("--set=namespaces={{{namespace}}},rbac.heartbeatGroups={{system:serviceaccounts:{namespace}}}");
+        lab.apply_templates(namespace, &["aggregated-roles", "heartbeat-role"], &[&values]);
+
+        let role = format!("--clusterrole={namespace}-view");
+        let user = format!("--serviceaccount={namespace}:viewer");
+        kubectl(lab, &["create", "serviceaccount", "viewer"]);
+        kubectl(lab, &["create", "rolebinding", "viewer", &role, &user]);
+    })
+}
+
+fn kubectl(lab: &Lab, args: &[&str]) -> String {
+    lab.plane
+        .kubectl(&[args, &["-n", &lab.namespace]].concat(), "")
+}
+
+/// Starts a proxy for the API server, and returns a kubeconfig's content with its address.
+async fn behind_proxy(lab: &Lab, kubeconfig: &Path) -> (Proxy, Kubeconfig) {
+    let proxy = Proxy::to(format!("127.0.0.1:{}", lab.plane.port()).parse().unwrap()).await;
+    let mut config = Kubeconfig::read_from(kubeconfig).unwrap();
+    for cluster in config
+        .clusters
+        .iter_mut()
+        .filter_map(|cluster| cluster.cluster.as_mut())
+    {
+        cluster.server = Some(format!("https://{}", proxy.address));
+    }
+    (proxy, config)
+}
+
+/// Waits until the page lists exactly the locks with these names.
+fn wait_for_locks(browser: &Browser, names: &[&str]) {
+    let listed = "[...document.querySelectorAll('.lock:not([hidden]) .name b')]\
+        .map((name) => name.textContent.split('/').pop()).sort()";
+    browser.wait_for_value(listed, json!(names));
+}
+
+/// Replaces the search text, and presses Enter.
+fn search(browser: &Browser, words: &str) {
+    browser.script("document.querySelector('[name=q]').value = ''");
+    browser.type_text("//input[@name='q']", &format!("{words}\u{e007}"));
+}
+
+/// Checks that the page needs no sideways scrolling, and that no ordinary word is broken over two lines.
+fn assert_fits_a_phone_with_large_text(browser: &Browser, screenshot: &str) {
+    let screen = json!({"width": 360, "height": 2400, "deviceScaleFactor": 1, "mobile": false});
+    browser.devtools("Emulation.setDeviceMetricsOverride", screen);
+    let faults = browser.script(
+        "document.documentElement.style.fontSize = '24px';
+         document.querySelectorAll('.row').forEach((row) => row.style.contentVisibility = 'visible');
+         const faults = [];
+         const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+         while (texts.nextNode()) {
+           const node = texts.currentNode;
+           if (node.parentNode.closest('code, .heard') || !node.parentNode.checkVisibility()) continue;
+           for (const word of node.data.matchAll(/(?<!\\S)[A-Za-z]{2,14}(?!\\S)/g)) {
+             const range = new Range();
+             range.setStart(node, word.index);
+             range.setEnd(node, word.index + word[0].length);
+             const boxes = range.getClientRects();
+             if (boxes.length > 1 || boxes[0]?.right > innerWidth) faults.push(word[0]);
+           }
+         }
+         const { scrollWidth, clientWidth } = document.documentElement;
+         return [faults, scrollWidth - clientWidth];",
+    );
+    browser.screenshot(screenshot);
+    assert_eq!(faults, json!([[], 0]));
 }
 
 /// Applies the examples, with the status that follows a takeover by worker-b and a refused write by worker-a.
@@ -318,15 +404,7 @@ mod extended {
     async fn page_is_marked_stale_until_the_cluster_is_back() {
         let lab = Lab::new().await;
         lab.declare("first", "CorrectnessCritical").await;
-        let proxy = Proxy::to(format!("127.0.0.1:{}", lab.plane.port()).parse().unwrap()).await;
-        let mut config = Kubeconfig::read_from(auditor(&lab, false)).unwrap();
-        for cluster in config
-            .clusters
-            .iter_mut()
-            .filter_map(|cluster| cluster.cluster.as_mut())
-        {
-            cluster.server = Some(format!("https://{}", proxy.address));
-        }
+        let (proxy, mut config) = behind_proxy(&lab, &auditor(&lab, false)).await;
         for context in &mut config.contexts {
             context.name = "staging".into();
         }
@@ -399,13 +477,13 @@ mod extended {
 
         proxy.refuse(true);
         until(home, cookie, "the staleness notice", |page| {
-            page.contains("FencedLocks are shown as they were at") && page.contains("first")
+            page.contains("The cluster may have changed since") && page.contains("first")
         })
         .await;
         lab.declare("second", "CorrectnessCritical").await;
         proxy.refuse(false);
         until(home, cookie, "current data", |page| {
-            page.contains("second") && !page.contains("as they were")
+            page.contains("second") && !page.contains("may have changed")
         })
         .await;
 
