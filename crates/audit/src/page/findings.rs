@@ -89,7 +89,7 @@ pub(super) fn render(
             @if !findings.is_empty() {
                 details.list id=(id) open[id == "errors"] {
                     summary { h2 { (title) " " span.count { (findings.len()) } } }
-                    p.why { "Each lock's own findings are shown with that lock." }
+                    p.why { "The findings behind a lock's badge are shown with that lock." }
                     @for located in findings.iter().take(limit) {
                         (list_item(located, subjects, now, &mut occurrences))
                     }

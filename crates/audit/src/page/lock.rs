@@ -31,7 +31,6 @@ pub(super) const fn class_label(class: Option<LockClass>) -> &'static str {
 }
 
 /// The inputs that all locks on a page share.
-#[derive(Clone, Copy)]
 pub(super) struct PageContext {
     pub(super) now: Timestamp,
     pub(super) mode: PageMode,
