@@ -70,56 +70,57 @@ fn wait_for_outage(browser: &Browser) {
     wait_until_grey(browser, "not current");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_page_is_grey_while_paused_and_after_its_server_has_ended() {
-    let scene = Scene::start().await;
-    let browser = &scene.browser;
-    browser.screenshot("live");
-
-    // The documented permissions leave one line about the kinds that the user may not list.
-    let text = browser.wait_for_all(&["Every declared critical lock is enforced", "Not checked"]);
-    assert!(!text.contains("forbidden"), "{text}");
-    browser.expand("skipped");
-    browser.wait_for_text("deployments were not scanned for locks");
-
-    // A selection keeps the list as it is, while the lock loses its protection.
-    browser.script(
-        "getSelection().selectAllChildren(document.querySelector('.name')); scrollTo(0, 1e6)",
-    );
-    let privilege = "trigger on public.t";
-    let writer = &scene.db.writer;
-    scene
-        .db
-        .admin
-        .batch_execute(&format!("grant {privilege} to {writer}"))
-        .await
-        .unwrap();
-    browser.wait_for_text("1 critical lock is not protected");
-    wait_until_grey(browser, "paused");
-    assert_eq!(
-        browser.script("return [scrollY > 0, getSelection().isCollapsed]"),
-        json!([true, false])
-    );
-    browser.screenshot("paused");
-
-    browser.script("getSelection().removeAllRanges()");
-    browser.wait_for_text("Unprotected critical locks");
-    scene
-        .db
-        .admin
-        .batch_execute(&format!("revoke {privilege} from {writer}"))
-        .await
-        .unwrap();
-    wait_until_green(browser);
-
-    kill_process(Pid::from_child(&scene.ui.child), Signal::INT).unwrap();
-    wait_until_grey(browser, "not live since");
-    browser.script("scrollTo(0, 0)");
-    browser.screenshot("ended");
-}
-
 mod extended {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_page_is_grey_while_paused_and_after_its_server_has_ended() {
+        let scene = Scene::start().await;
+        let browser = &scene.browser;
+        browser.screenshot("live");
+
+        // The documented permissions leave one line about the kinds that the user may not list.
+        let text =
+            browser.wait_for_all(&["Every declared critical lock is enforced", "Not checked"]);
+        assert!(!text.contains("forbidden"), "{text}");
+        browser.expand("skipped");
+        browser.wait_for_text("deployments were not scanned for locks");
+
+        // A selection keeps the list as it is, while the lock loses its protection.
+        browser.script(
+            "getSelection().selectAllChildren(document.querySelector('.name')); scrollTo(0, 1e6)",
+        );
+        let privilege = "trigger on public.t";
+        let writer = &scene.db.writer;
+        scene
+            .db
+            .admin
+            .batch_execute(&format!("grant {privilege} to {writer}"))
+            .await
+            .unwrap();
+        browser.wait_for_text("1 critical lock is not protected");
+        wait_until_grey(browser, "paused");
+        assert_eq!(
+            browser.script("return [scrollY > 0, getSelection().isCollapsed]"),
+            json!([true, false])
+        );
+        browser.screenshot("paused");
+
+        browser.script("getSelection().removeAllRanges()");
+        browser.wait_for_text("Unprotected critical locks");
+        scene
+            .db
+            .admin
+            .batch_execute(&format!("revoke {privilege} from {writer}"))
+            .await
+            .unwrap();
+        wait_until_green(browser);
+
+        kill_process(Pid::from_child(&scene.ui.child), Signal::INT).unwrap();
+        wait_until_grey(browser, "not live since");
+        browser.script("scrollTo(0, 0)");
+        browser.screenshot("ended");
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_page_is_grey_while_the_api_server_or_the_operator_is_away() {
