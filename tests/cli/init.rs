@@ -83,6 +83,48 @@ fn the_next_three_commands_are_printed_and_the_readme_has_the_rest() {
 }
 
 #[test]
+fn a_kotlin_file_gets_kotlin() {
+    let redisson = "import org.redisson.api.RLock\nval lock = redisson.getLock(\"bill\")\n";
+    let registry = "import org.springframework.integration.support.locks.LockRegistry\nval lock = registry.obtain(\"bill\")\n";
+    let own = "class Totals {\n  fun add() = KeyLock().use { work() }\n}\n";
+    let boot = "org.springframework.boot";
+
+    for (code, build, expected) in [
+        (
+            redisson,
+            boot,
+            "private val locks: dev.fencedlock.spring.FencedRedisson\n",
+        ),
+        (
+            registry,
+            boot,
+            "locks.hold(KEY).use { fence -> WORK; fence.complete() }\n",
+        ),
+        (own, boot, "private val fences: dev.fencedlock.Fences\n"),
+        (
+            redisson,
+            "",
+            "RedissonLocks.of(redisson.getLock(KEY))).use { fence ->",
+        ),
+        (
+            registry,
+            "",
+            "JdkLocks.of(registry.obtain(KEY))).use { fence ->",
+        ),
+        (own, "", "AutoCloseable { lock.unlock() } else null"),
+        (SHEDLOCK, "", "    dev.fencedlock.FencedLockProvider("),
+    ] {
+        let project = project(&[("Jobs.kt", code), ("build.gradle.kts", build)]);
+        let text = init(&project, "Jobs.kt:2", CRITICAL).unwrap().instructions;
+
+        assert!(text.contains(expected), "{expected} is missing in\n{text}");
+        for java in ["try (", "new Fences", "new dev.", ";\n", "() ->"] {
+            assert!(!text.contains(java), "{java} is in\n{text}");
+        }
+    }
+}
+
+#[test]
 fn each_framework_gets_its_own_few_lines() {
     let redisson = "import org.redisson.api.RLock;\nRLock lock = redisson.getLock(\"bill\");\n";
     let go = "import \"github.com/go-redsync/redsync/v4\"\nvar mutex = rs.NewMutex(\"bill\")\n";

@@ -3,7 +3,11 @@
 use fencedlock_catalog::systems::Language;
 use fencedlock_source::Fenceable;
 
-use super::{choices::DatabaseType, source::SourceLock};
+use super::{
+    choices::DatabaseType,
+    jvm_syntax::{JAVA, JvmSyntax, KOTLIN},
+    source::SourceLock,
+};
 
 /// The framework or language, as far as the worker libraries tell them apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,10 +219,14 @@ impl Framework {
                 python_lines(self, source, database),
                 "your lock, not yet acquired: an object with acquire() and release(), or a context manager",
             ),
-            Self::SpringBoot | Self::Java => (
-                java_lines(self, source),
-                "a function that acquires your lock, such as () -> lock.tryLock() ? lock::unlock : null",
-            ),
+            Self::SpringBoot | Self::Java => {
+                let syntax = if source.language == Some(Language::Kotlin) {
+                    &KOTLIN
+                } else {
+                    &JAVA
+                };
+                (jvm_lines(self, source, syntax), syntax.lock)
+            }
             Self::Go if source.library == "Redsync" => (
                 go_lines(source, database),
                 "fencedredsync.Lock(mutex), from fencedlock.dev/clients/go/fencedredsync",
@@ -474,66 +482,39 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
     }
 }
 
-fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
+fn jvm_lines(framework: Framework, source: &SourceLock, syntax: &JvmSyntax) -> Vec<Line> {
     const INJECT: &str = "In the constructor's parameters, in @file@";
     const PROPERTY: Line = ("In application.properties", "fencedlock.lock=@lock@");
-    const HOLD: Line = (
-        AT_CALL,
-        "try (var fence = locks.hold(KEY)) { WORK; fence.complete(); }",
-    );
-    const WRAP: Line = (
-        "Around the connection pool, for everything that uses it",
-        "DataSource dataSource = new dev.fencedlock.FencedDataSource(pool);",
-    );
+    const AROUND_POOL: &str = "Around the connection pool, for everything that uses it";
 
     let (starter, library) = java_dependencies(source);
+    let wrap_pool = (AROUND_POOL, syntax.wrap_pool);
+    let recipe = match source.library.as_str() {
+        "ShedLock" => None,
+        "Redisson" => Some(&syntax.redisson),
+        "Spring Integration LockRegistry" => Some(&syntax.registry),
+        _ => Some(&syntax.other),
+    };
 
-    let imports = (IMPORTS, "import dev.fencedlock.*;");
-    let hold = |line| vec![library, WRAP, imports, (AT_CALL, line)];
-    match (framework == Framework::SpringBoot, source.library.as_str()) {
-        (true, "ShedLock") => vec![starter, PROPERTY],
-        (true, "Redisson") => {
-            vec![
-                starter,
-                PROPERTY,
-                (INJECT, "dev.fencedlock.spring.FencedRedisson locks"),
-                HOLD,
-            ]
-        }
-        (true, "Spring Integration LockRegistry") => {
-            vec![
-                starter,
-                PROPERTY,
-                (INJECT, "dev.fencedlock.spring.FencedLockRegistry locks"),
-                HOLD,
-            ]
-        }
-        (true, _) => vec![
+    match (framework == Framework::SpringBoot, recipe) {
+        (true, None) => vec![starter, PROPERTY],
+        (true, Some(recipe)) => vec![
             starter,
             PROPERTY,
-            (INJECT, "dev.fencedlock.Fences fences"),
-            (
-                AT_CALL,
-                r#"try (var fence = fences.hold("@lock@", KEY, LOCK)) { WORK; fence.complete(); }"#,
-            ),
+            (INJECT, recipe.parameter),
+            (AT_CALL, recipe.injected_hold),
         ],
-        (false, "ShedLock") => vec![
+        (false, None) => vec![
             library,
-            WRAP,
-            (
-                "Around ShedLock's LockProvider",
-                r#"new dev.fencedlock.FencedLockProvider("@lock@", dataSource, provider)"#,
-            ),
+            wrap_pool,
+            ("Around ShedLock's LockProvider", syntax.wrap_provider),
         ],
-        (false, "Redisson") => hold(
-            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, RedissonLocks.of(redisson.getLock(KEY)))) { WORK; fence.complete(); }"#,
-        ),
-        (false, "Spring Integration LockRegistry") => hold(
-            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, JdkLocks.of(registry.obtain(KEY)))) { WORK; fence.complete(); }"#,
-        ),
-        (false, _) => hold(
-            r#"try (Fence fence = new Fences(dataSource).hold("@lock@", KEY, LOCK)) { WORK; fence.complete(); }"#,
-        ),
+        (false, Some(recipe)) => vec![
+            library,
+            wrap_pool,
+            (IMPORTS, syntax.import),
+            (AT_CALL, recipe.plain_hold),
+        ],
     }
 }
 

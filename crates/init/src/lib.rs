@@ -31,6 +31,7 @@ mod find;
 mod framework;
 pub mod gather;
 mod grants;
+mod jvm_syntax;
 mod lock;
 mod migrated;
 mod missing;
