@@ -11,7 +11,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::{
     audit, complete, completions, crds, explain,
     failure::{EXIT_ERROR, EXIT_PROBLEM_FOUND, Failure},
-    help, shared_flags,
+    help, shared_flags, target,
 };
 
 /// Finds unprotected locks, fences them, and proves that their former owners are refused.
@@ -104,7 +104,8 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         // A reader that closes the pipe early, such as `head`, is not an error.
         Err(Failure::Io(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         Err(failure) => {
-            drop(writeln!(io::stderr(), "fencedlock: {failure}"));
+            let message = target::current().apply(&failure.to_string());
+            drop(writeln!(io::stderr(), "fencedlock: {message}"));
             ExitCode::from(EXIT_ERROR)
         }
     }

@@ -9,6 +9,7 @@ use super::{
     failure::Failure,
     support::{cluster::ClusterArgs, object_name::parse_lock},
 };
+use crate::cli::target;
 
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = LONG_HELP)]
@@ -43,7 +44,11 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
         writeln!(
             out,
             "{handle}: no standby is missing, so nothing was changed. If you have just stopped one, wait until \
-             fencedlock status reports that, and run this command again"
+             {} reports that, and run this command again",
+            target::message(&format!(
+                "fencedlock status {} -n {}",
+                handle.name, handle.namespace
+            ))
         )?;
     }
 

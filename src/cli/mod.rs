@@ -25,6 +25,7 @@ mod guard;
 mod help;
 #[cfg(feature = "operator")]
 mod init;
+mod input_options;
 #[cfg(feature = "operator")]
 mod ledger;
 #[cfg(feature = "operator")]
@@ -50,6 +51,7 @@ mod starting_apiserver;
 mod status;
 #[cfg(feature = "operator")]
 mod support;
+mod target;
 #[cfg(feature = "operator")]
 mod ui;
 #[cfg(feature = "operator")]

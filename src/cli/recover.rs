@@ -13,12 +13,13 @@ use fencedlock_audit::table;
 use fencedlock_core::{
     api::{FencedLock, ShortDuration},
     epoch::recover::{MARGIN, MAX_FLOOR},
-    util::text::{printable, quote_holder},
+    util::text::quote_holder,
 };
 
 use super::{
     failure::{EXIT_PROBLEM_FOUND, Failure},
     support::{cluster::ClusterArgs, fencing_table, object_name::parse_lock, prompt},
+    target,
 };
 
 const QUESTION: &str = "The writers must be stopped. Continue?";
@@ -111,7 +112,11 @@ async fn recover_all(args: &Args) -> Result<u8, Failure> {
             Ok(0) => {}
             Ok(_) => unfinished.push(name.as_str()),
             Err(failure) => {
-                writeln!(io::stderr(), "error: {failure}")?;
+                writeln!(
+                    io::stderr(),
+                    "error: {}",
+                    target::current().apply(&failure.to_string())
+                )?;
                 unfinished.push(name);
             }
         }
@@ -261,7 +266,7 @@ fn describe_fence(reading: &FenceReading) -> String {
         None => "does not store a fence".to_owned(),
     };
     match &reading.error {
-        Some(error) => format!("{description}, as last seen: {}", printable(error)),
+        Some(error) => format!("{description}, as last seen: {}", target::message(error)),
         None => description,
     }
 }

@@ -8,6 +8,7 @@ use super::{
     failure::Failure,
     support::{cluster, heartbeats},
 };
+use crate::cli::target;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -29,7 +30,11 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
         return Ok(0);
     }
 
-    let (client, _) = cluster::connect(args.context.as_ref(), None).await?;
+    let (client, _) = cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
+    if args.namespace.is_none() {
+        target::select_all_namespaces();
+    }
+
     let mut running = heartbeats::read(&client).await?;
     running.retain(|operator| {
         operator.expired_at.is_none()
@@ -43,7 +48,8 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     if running.is_empty() {
         writeln!(
             out,
-            "Operator: unknown, because none sends a heartbeat: run fencedlock check"
+            "Operator: unknown, because none sends a heartbeat: run {}",
+            target::message("fencedlock check")
         )?;
     }
 

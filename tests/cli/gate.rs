@@ -624,7 +624,7 @@ fn singleton_gets_init_only_if_it_uses_a_database() {
             "        env: [{name: PGHOST, value: db}]\n        volumeMounts",
         ),
     );
-    assert!(table(&project).contains("fencedlock init deployment/player -n media"));
+    assert!(table(&project).contains("fencedlock init deployment/player -n media -f ."));
 }
 
 #[test]

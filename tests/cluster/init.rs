@@ -54,9 +54,12 @@ impl Guide {
         format!("{command} --operator {}/fencedlock -o .", lab.namespace)
     }
 
-    /// Asserts that the guide shows the commands that `init` has printed, and that the test runs.
+    /// Asserts that the guide shows the commands that `init` has printed, and that the test runs. It leaves out the
+    /// options that select the cluster.
     pub fn assert_shows(&self, steps: &[String]) {
+        let cluster = regex::Regex::new(r" --(kubeconfig|context|kube-context) \S+").unwrap();
         for command in steps.iter().flat_map(|step| step.split(" && ")) {
+            let command = cluster.replace_all(command, "");
             assert!(
                 self.0.lines().any(|line| line == command),
                 "the guide lacks: {command}"

@@ -53,6 +53,7 @@ mod permissions;
 mod pinned_statuses;
 mod postgres;
 mod present;
+mod printed_commands;
 mod problems;
 mod rbac_changes;
 mod recover;

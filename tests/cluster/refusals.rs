@@ -130,7 +130,9 @@ async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that
     );
     let fixes = lab.fencedlock(&["status", "a", "--fixes"]);
     assert!(
-        fixes.contains("|| kubectl patch writeboundary") && fixes.contains("mode: \"Observe\""),
+        fixes.contains("|| kubectl ")
+            && fixes.contains(" patch writeboundary")
+            && fixes.contains("mode: \"Observe\""),
         "{fixes}"
     );
     assert!(

@@ -15,4 +15,5 @@ mod audit;
 mod baseline;
 mod chart;
 mod policies;
+mod suggested_init;
 mod unread;

@@ -2,6 +2,7 @@
 //!
 //! Start with [`boundary_result`]. Its result is a part of the drill's versioned JSON format.
 
+use fencedlock_core::util::command_target::CommandTarget;
 use fencedlock_core::{
     api::{
         BoundaryType, BoundaryVerdict, Drill, DrillProbe, ProbeOutcome, WriteBoundary,
@@ -72,6 +73,15 @@ pub struct Rehearsed {
     /// The operator's record of the proof.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
+}
+
+impl Rehearsed {
+    /// Makes the commands in its messages act on `target`.
+    pub fn direct_to(&mut self, target: &CommandTarget) {
+        for text in [&mut self.why, &mut self.open].into_iter().flatten() {
+            *text = target.apply(text);
+        }
+    }
 }
 
 /// Returns the reason to skip a boundary, or `None` if a proof should be requested.

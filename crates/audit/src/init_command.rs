@@ -1,34 +1,166 @@
-//! Formats the `fencedlock init` commands that the audit suggests.
+//! Formats the `fencedlock init` commands that the audit suggests. They read the audit's own input.
 
-use fencedlock_catalog::findings::{AuditFinding, object::ObjectId};
+use std::{collections::HashMap, sync::Arc};
+
+use fencedlock_catalog::findings::{
+    AuditFinding,
+    object::{ObjectId, SourceLocation},
+};
 use fencedlock_core::util::text::shell_quoted;
 use fencedlock_source::{DRILL_FIRST_ADVICE, Fenceable, LockSite};
 
-/// The command for a shell that fences a workload.
-pub(crate) fn for_workload(id: &ObjectId) -> String {
-    let reference = format!("{}/{}", id.kind.to_ascii_lowercase(), id.name);
-    format!(
-        "fencedlock init {} --namespace {}",
-        shell_quoted(&reference),
-        shell_quoted(&id.namespace)
-    )
+use crate::{
+    assess::{project::Environment, read::AuditItem},
+    next_step::{cluster_options, path},
+};
+
+/// The kinds of workloads that `init` accepts.
+const KINDS: [&str; 5] = ["CronJob", "Job", "Deployment", "StatefulSet", "DaemonSet"];
+
+/// A shell pattern can expand to many files, which would hide the rest of a suggested command.
+pub const MAX_PATHS: usize = 3;
+
+/// What `init` has to read to find the audit's workloads. The default is for a cluster.
+#[derive(Clone, Debug, Default)]
+pub struct InitInput {
+    /// The paths that the audit has read.
+    pub paths: Vec<String>,
+    /// The audit's options that select and render files, for a shell, each after a space.
+    pub options: String,
+    /// The namespace that `init` gives to a workload without one, unless it gets `--namespace`.
+    pub default_namespace: String,
+    /// The definitions of the workloads, by kind and name.
+    definitions: HashMap<(Arc<str>, Arc<str>), Vec<Definition>>,
 }
 
-/// The command for a shell, if `init` can fence the lock. Without a workload, the user has to replace `NAME`.
-pub fn init_command(site: &LockSite, workload: Option<&ObjectId>) -> Option<String> {
-    let command = workload.map_or_else(
-        || "fencedlock init deployment/NAME".to_owned(),
-        for_workload,
-    );
-    let source = shell_quoted(&format!("{}:{}", site.place.file, site.place.line));
-    let is_possible = matches!(site.fenceable(), Fenceable::Yes(_)) && site.fault.is_none();
-    is_possible.then(|| format!("{command} --source {source}"))
+/// A workload in one environment.
+#[derive(Clone, Debug)]
+struct Definition {
+    namespace: Arc<str>,
+    place: SourceLocation,
+    /// The chart, overlay or hidden directory.
+    environment: Option<Arc<str>>,
+    is_rendered: bool,
+}
+
+pub(crate) fn accepts(workload: &ObjectId) -> bool {
+    KINDS.contains(&&*workload.kind)
+}
+
+impl InitInput {
+    pub(crate) fn of(environments: &[Environment]) -> Self {
+        let mut input = Self::default();
+        for environment in environments {
+            let facts = environment
+                .items
+                .iter()
+                .filter(|item| matches!(item, AuditItem::Fact(_)));
+
+            for (id, place) in facts.filter_map(AuditItem::identity) {
+                let key = (id.kind.clone(), id.name.clone());
+                input.definitions.entry(key).or_default().push(Definition {
+                    namespace: id.namespace.clone(),
+                    place: place.clone(),
+                    environment: environment.name.clone(),
+                    is_rendered: environment.is_rendered,
+                });
+            }
+        }
+        input
+    }
+
+    /// The definition of a workload at a place, and whether another one has the same kind and name.
+    fn find(&self, id: &ObjectId, place: &SourceLocation) -> Option<(&Definition, bool)> {
+        let all = self.definitions.get(&(id.kind.clone(), id.name.clone()))?;
+        let own = all
+            .iter()
+            .find(|own| own.namespace == id.namespace && own.place == *place)?;
+        Some((own, all.len() > 1))
+    }
+
+    /// Whether a workload is the output of a chart or a kustomization.
+    pub(crate) fn is_rendered(&self, id: &ObjectId, place: &SourceLocation) -> bool {
+        self.find(id, place).is_some_and(|(own, _)| own.is_rendered)
+    }
+
+    /// The command for a shell that fences a workload.
+    pub(crate) fn for_workload(&self, id: &ObjectId, place: &SourceLocation) -> String {
+        let reference = shell_quoted(&format!("{}/{}", id.kind.to_ascii_lowercase(), id.name));
+        let namespace = format!(" -n {}", shell_quoted(&id.namespace));
+
+        let Some((own, has_namesake)) = self.find(id, place) else {
+            let cluster = cluster_options(place);
+            return format!("fencedlock init {reference}{namespace}{cluster}");
+        };
+
+        let needs_namespace = has_namesake || *id.namespace != self.default_namespace;
+        format!(
+            "fencedlock init {reference}{}{}",
+            if needs_namespace { &namespace } else { "" },
+            self.options_for(own, has_namesake)
+        )
+    }
+
+    /// The options with which `init` reads one definition, and as much as possible of its surroundings.
+    fn options_for(&self, own: &Definition, has_namesake: bool) -> String {
+        match &own.environment {
+            Some(name) if own.is_rendered && has_namesake => {
+                format!("{} --environment {}", self.whole(), shell_quoted(name))
+            }
+            _ if own.is_rendered => self.whole(),
+            // `init` does not search hidden directories.
+            Some(_) => filename(&own.place.file),
+            None if has_namesake || self.paths.len() > MAX_PATHS => filename(&own.place.file),
+            None => self.whole(),
+        }
+    }
+
+    /// The options with which `init` reads all of the audit's input.
+    fn whole(&self) -> String {
+        let filenames: String = self.paths.iter().map(|own| filename(own)).collect();
+        filenames + &self.options
+    }
+
+    /// The command for a shell, if `init` can fence the lock. Without a workload, the user has to replace `NAME`.
+    pub(crate) fn for_site(
+        &self,
+        site: &LockSite,
+        workload: Option<(&ObjectId, &SourceLocation)>,
+    ) -> Option<String> {
+        if !matches!(site.fenceable(), Fenceable::Yes(_)) || site.fault.is_some() {
+            return None;
+        }
+
+        let source = shell_quoted(&format!("{}:{}", site.place.file, site.place.line));
+        if let Some((id, place)) = workload.filter(|(id, _)| accepts(id)) {
+            let command = self.for_workload(id, place);
+            return Some(format!("{command} --source {source}"));
+        }
+
+        let has_workloads = self
+            .definitions
+            .keys()
+            .any(|(kind, _)| KINDS.contains(&&**kind));
+        let input = if has_workloads {
+            self.whole()
+        } else {
+            String::new()
+        };
+        Some(format!(
+            "fencedlock init deployment/NAME --source {source}{input}"
+        ))
+    }
+}
+
+/// The option that reads a path or standard input, after a space.
+fn filename(name: &str) -> String {
+    format!(" -f {}", path(name))
 }
 
 /// The finding for an undeclared site, with the command at its end.
 pub(crate) fn finding_with_command(site: &LockSite) -> AuditFinding {
     let mut finding = site.finding();
-    if let Some(command) = init_command(site, None) {
+    if let Some(command) = InitInput::default().for_site(site, None) {
         finding.message = format!(
             "{}. {DRILL_FIRST_ADVICE}. To generate the files that fence it, run: {command}",
             finding.message

@@ -3,23 +3,28 @@
 //! The finding's message describes the fix, and the command shows details or applies it. No suggested command
 //! changes anything without confirmation.
 
+use std::path::Path;
+
 use fencedlock_catalog::findings::{
     Rule, catalogue as rule,
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
 use fencedlock_core::{
     api::Reason,
-    util::text::{printable, shell_quoted},
+    util::{
+        command_target::Program,
+        text::{printable, shell_quoted},
+    },
 };
 
-use super::inventory::is_undeclared;
+use super::{inventory::is_undeclared, manifests::KUSTOMIZATION_FILES};
 
 /// Returns the suggested command for a finding. `reason` is the verdict's reason if the finding concerns a
 /// lock.
 pub fn command(located: &LocatedFinding, reason: Option<Reason>) -> String {
     let is_cluster = located.place.file.is_empty();
     let is_lock = &*located.object.kind == "FencedLock";
-    let context = context_option(&located.place);
+    let context = cluster_options(&located.place);
     let lock_command = |command: &str| lock_command(command, &located.object, &located.place);
     let is_one_of = |rules: &[&Rule]| rules.iter().any(|rule| rule.id == located.finding.rule.id);
 
@@ -34,7 +39,10 @@ pub fn command(located: &LocatedFinding, reason: Option<Reason>) -> String {
         {
             explain_command(located)
         } else {
-            format!("fencedlock audit {} --scaffold", path(&located.place.file))
+            format!(
+                "fencedlock audit {} --scaffold",
+                audited_path(&located.place.file)
+            )
         };
     }
 
@@ -79,15 +87,33 @@ fn lock_command(command: &str, lock: &ObjectId, place: &SourceLocation) -> Strin
     let (name, namespace) = (shell_quoted(&lock.name), shell_quoted(&lock.namespace));
     format!(
         "fencedlock {command} {name} -n {namespace}{}",
-        context_option(place)
+        cluster_options(place)
     )
 }
 
-/// Names the context, because the user may switch clusters before pasting a command.
-fn context_option(place: &SourceLocation) -> String {
-    place.context.as_ref().map_or_else(String::new, |context| {
-        format!(" --context {}", shell_quoted(context))
-    })
+/// The options that select the cluster of an object, each after a space. Empty for a manifest.
+pub(crate) fn cluster_options(place: &SourceLocation) -> String {
+    place
+        .context
+        .as_ref()
+        .map_or_default(|target| target.options(Program::Fencedlock))
+}
+
+/// The path at which the audit finds the objects of a file again. Only a whole chart or kustomization can be rendered.
+fn audited_path(file: &str) -> String {
+    let file = Path::new(file);
+    let is_part = |part: &&Path| {
+        let mut names = ["templates", "Chart.yaml"]
+            .into_iter()
+            .chain(KUSTOMIZATION_FILES);
+        names.any(|name| part.ends_with(name))
+    };
+
+    let whole = file.ancestors().find(is_part).and_then(Path::parent);
+    match &*whole.unwrap_or(file).to_string_lossy() {
+        "" => ".".to_owned(),
+        name => path(name),
+    }
 }
 
 /// Returns the command that explains the finding's rule and shows a correct manifest.
@@ -95,9 +121,9 @@ fn explain_command(located: &LocatedFinding) -> String {
     format!("fencedlock audit --explain {}", located.finding.rule.id)
 }
 
-/// Quotes a file path so that it cannot be mistaken for an option.
+/// Quotes a file path so that it cannot be mistaken for an option. `-` is standard input.
 pub fn path(file: &str) -> String {
-    shell_quoted(&if file.starts_with('-') {
+    shell_quoted(&if file != "-" && file.starts_with('-') {
         format!("./{file}")
     } else {
         file.to_owned()
@@ -106,6 +132,8 @@ pub fn path(file: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use fencedlock_core::util::command_target::CommandTarget;
+
     use super::*;
 
     fn located_finding(rule: &'static Rule, kind: &str, file: &str) -> LocatedFinding {
@@ -216,6 +244,13 @@ mod tests {
             (
                 &rule::UNFENCED_SINGLETON,
                 "CronJob",
+                "chart/templates/jobs.yaml",
+                None,
+                "fencedlock audit chart --scaffold",
+            ),
+            (
+                &rule::UNFENCED_SINGLETON,
+                "CronJob",
                 "-x",
                 None,
                 "fencedlock audit ./-x --scaffold",
@@ -239,7 +274,13 @@ mod tests {
     fn cluster_commands_include_the_context() {
         let command = |rule, kind, reason| {
             let mut found = located_finding(rule, kind, "");
-            found.place.context = Some("admin@prod".into());
+            found.place.context = Some(
+                CommandTarget {
+                    context: Some("admin@prod".into()),
+                    ..CommandTarget::default()
+                }
+                .into(),
+            );
             super::command(&found, reason)
         };
         let lock = |reason| command(&rule::BOUNDARY_NOT_PROVEN, "FencedLock", Some(reason));

@@ -141,7 +141,7 @@ fn plan_lock<'a>(
         .into_iter()
         .find(|boundary| boundary.has_type(store))
     {
-        Some(boundary) => Err(lock.already_fenced(boundary, choices)),
+        Some(boundary) => Err(lock.already_fenced(boundary)),
         None => Ok(lock),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
+use fencedlock_core::util::command_target::CommandTarget;
 use fencedlock_core::{
     api::{BoundaryType, LockClass},
     util::text::{is_dns_label, is_dns_subdomain},
@@ -187,10 +188,8 @@ pub struct Choices {
     pub operator_role: Option<String>,
     /// The operator's ServiceAccount.
     pub operator: NamespacedName,
-    /// The kubeconfig context for the generated commands.
-    pub context: Option<String>,
-    /// The kubeconfig file for the generated commands.
-    pub kubeconfig: Option<String>,
+    /// The cluster on which the generated commands act.
+    pub target: CommandTarget,
 }
 
 impl Choices {
@@ -237,22 +236,8 @@ impl Choices {
             || operator_login::is_default_name(login)
     }
 
-    /// `kubectl` with the chosen context, for a shell.
+    /// `kubectl` for the chosen cluster, for a shell.
     pub(super) fn kubectl(&self) -> String {
-        format!("kubectl{}", self.context_flag("--context"))
-    }
-
-    /// The flags with the chosen kubeconfig and context, each after a space. `flag` is the name of the latter.
-    pub(super) fn context_flag(&self, flag: &str) -> String {
-        let quoted = |(flag, value): (&str, &Option<String>)| {
-            Some(format!(
-                " {flag} '{}'",
-                value.as_ref()?.replace('\'', r"'\''")
-            ))
-        };
-        [("--kubeconfig", &self.kubeconfig), (flag, &self.context)]
-            .into_iter()
-            .filter_map(quoted)
-            .collect()
+        self.target.kubectl()
     }
 }

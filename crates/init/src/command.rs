@@ -54,7 +54,7 @@ pub(crate) fn plan(
     let can_join = running.is_none() && declaration.lease().is_some();
     match fenced_by {
         Some(_) if can_join => join(facts, &lock, choices),
-        Some(boundary) => Err(lock.already_fenced(boundary, choices)),
+        Some(boundary) => Err(lock.already_fenced(boundary)),
         None if can_join && is_second_job(facts, declaration, store, choices) => {
             join(facts, &lock, choices)
         }

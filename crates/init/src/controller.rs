@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use fencedlock_catalog::systems::unknown_effects;
+use fencedlock_core::util::command_target::Program;
 use fencedlock_core::{api::BoundaryType, util::text::yaml_quoted};
 
 use super::{
@@ -59,7 +60,7 @@ pub(crate) fn plan(
         .iter()
         .find(|boundary| boundary.has_type(BoundaryType::ServiceAccount))
     {
-        return Err(lock.already_fenced(boundary, choices));
+        return Err(lock.already_fenced(boundary));
     }
 
     let controller = Controller {
@@ -123,7 +124,7 @@ fn add_steps(
         format!(
             "helm upgrade RELEASE CHART --namespace {}{} --reuse-values --values {VALUES}",
             choices.operator.operator_namespace(),
-            choices.context_flag("--kube-context")
+            choices.target.options(Program::Helm)
         ),
     );
     add_apply_steps(apply, output);

@@ -51,4 +51,6 @@ pub enum InitError {
     Invalid(String),
     #[error(transparent)]
     Manifests(#[from] fencedlock_audit::manifests::ManifestError),
+    #[error(transparent)]
+    Scan(#[from] fencedlock_audit::scan::ScanError),
 }

@@ -10,7 +10,7 @@ use fencedlock_catalog::findings::object::{ObjectId, SourceLocation};
 use fencedlock_core::{
     api::WriteBoundarySpec,
     epoch::Holder,
-    util::text::{is_dns_label, is_dns_subdomain},
+    util::text::{examples, is_dns_label, is_dns_subdomain},
 };
 use serde_json::Value;
 
@@ -29,6 +29,8 @@ pub struct Objects {
     pub declarations: Vec<(Value, Origin)>,
     /// Descriptions of the input that could not be read.
     pub unread: Vec<String>,
+    /// The names of the rendered charts and kustomizations.
+    pub environments: Vec<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -260,21 +262,36 @@ fn find_workload<'a>(
             *id.name == reference.name && (!is_explicit || id.namespace == *namespace)
         })
         .collect();
+    // Overlays often leave a workload as it is, and a file may be named twice.
+    matches.dedup();
 
     match (matches.pop(), matches.len()) {
         (Some(only), 0) => Ok(only),
         (Some(_), others) => Err(InitError::Invalid(format!(
-            "{reference} is in the input {} times: pass --namespace, or only the files of one environment",
-            others + 1
+            "{reference} is in the input {} times: pass --namespace, or only the files of one environment{}",
+            others + 1,
+            environment_hint(&objects.environments)
         ))),
         (None, _) => Err(InitError::Invalid(format!(
-            "{reference} is not in the input{}: check the name and --namespace. Pipe the output of helm template \
-             or kustomize build to --filename -",
+            "{reference} is not in the input{}: check the name, --namespace and --values. Pipe the output of \
+             any other generator to --filename -",
             objects
                 .unread
                 .first()
                 .map_or_default(|unread| format!(" ({unread})"))
         ))),
+    }
+}
+
+/// The end of a message that offers the environments. Empty if there are none.
+fn environment_hint(names: &[Arc<str>]) -> String {
+    if names.is_empty() {
+        String::new()
+    } else {
+        format!(
+            ", or --environment with one of: {}",
+            examples(names, names.len(), 400)
+        )
     }
 }
 

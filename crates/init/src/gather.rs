@@ -1,10 +1,14 @@
 //! Reads the objects that describe a workload, from files or a cluster. Nothing is written.
 
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use fencedlock_audit::{
     manifests,
-    manifests::{Chunk, ChunkContent, Exclude, ManifestError, Parsed, Selection},
+    manifests::{Chunk, ChunkContent, ManifestError, Parsed, Selection},
+    scan::{
+        files::ReadOptions,
+        objects::{self, RenderedObjects},
+    },
 };
 use fencedlock_client::apiserver;
 use fencedlock_core::util::{text::is_dns_label, yaml::parse_value};
@@ -25,14 +29,62 @@ use super::{
 const DECLARATIONS: &str = "fencedlock.dev/v1alpha1";
 const CHART_LABEL: &str = "app.kubernetes.io/name=fencedlock";
 
-/// Reads plain manifests. Charts and kustomizations are not rendered.
-pub fn from_files(paths: &[String]) -> Result<Objects, InitError> {
+/// Reads manifests, and renders charts and kustomizations, as the audit does. With `environment`, the workloads come
+/// only from the rendering of that name.
+pub fn from_files(
+    paths: &[String],
+    options: &ReadOptions<'_>,
+    environment: Option<&str>,
+    workload: &WorkloadRef,
+) -> Result<Objects, InitError> {
+    let mut rendered = objects::render(paths, options)?;
+    let replaced = rendered.iter().flat_map(|own| &own.files);
+    let replaced: BTreeSet<_> = replaced.cloned().collect();
+
     let selection = Selection {
-        exclude: &Exclude::default(),
-        other_files: |_, _| false,
+        exclude: options.exclude,
+        other_files: |path, _| fencedlock_source::classify(path).is_some(),
         hidden_directories: false,
     };
-    read_files(paths, selection)
+    let mut objects = read_files(paths, selection, &replaced)?;
+
+    if let Some(name) = environment {
+        rendered.retain(|own| *own.name == *name);
+        if rendered.is_empty() {
+            return Err(InitError::Invalid(format!(
+                "--environment: the input has no chart or kustomization {name:?}: omit the option to see their names"
+            )));
+        }
+        objects.values.retain(|value| {
+            value["kind"] != workload.kind || value["metadata"]["name"] != *workload.name
+        });
+    }
+
+    for own in rendered {
+        add_rendered(&mut objects, own);
+    }
+    Ok(objects)
+}
+
+/// Adds the output of a chart or a kustomization. A declaration that a plain file has too is left to that file, which
+/// `init` can extend.
+fn add_rendered(objects: &mut Objects, rendered: RenderedObjects) {
+    for value in rendered.objects {
+        let is_written = |(other, origin): &(Value, Origin)| {
+            matches!(origin, Origin::File(document) if rendered.files.contains(&document.file))
+                && other["kind"] == value["kind"]
+                && other["metadata"]["name"] == value["metadata"]["name"]
+        };
+
+        if !is_declaration(&value) {
+            objects.values.push(value);
+        } else if !objects.declarations.iter().any(is_written) {
+            objects.declarations.push((value, Origin::Stream));
+        }
+    }
+
+    objects.unread.extend(rendered.unread);
+    objects.environments.push(rendered.name);
 }
 
 /// Gives `facts` the lock in the workload's code, and the declarations in the plain manifests of its project.
@@ -43,16 +95,19 @@ pub fn add_source(facts: &mut WorkloadFacts, source: SourceLock) -> Result<(), I
         other_files: |_, _| false,
         hidden_directories: true,
     };
-    let declarations = match read_files(std::slice::from_ref(root), selection) {
-        Err(InitError::Manifests(ManifestError::EmptyDirectory(_))) => Vec::new(),
-        result => result?.declarations,
-    };
+    let declarations =
+        read_files(std::slice::from_ref(root), selection, &BTreeSet::new())?.declarations;
 
     facts.set_source(source, declarations);
     Ok(())
 }
 
-fn read_files(paths: &[String], selection: Selection<'_>) -> Result<Objects, InitError> {
+/// Reads plain manifests. Of the `replaced` files, which are canonical, it keeps only the declarations.
+fn read_files(
+    paths: &[String],
+    selection: Selection<'_>,
+    replaced: &BTreeSet<PathBuf>,
+) -> Result<Objects, InitError> {
     let mut objects = Objects::default();
     let parse = |chunk: Chunk| match chunk.content {
         ChunkContent::Document(text) if !chunk.origin.is_patch => (
@@ -64,7 +119,9 @@ fn read_files(paths: &[String], selection: Selection<'_>) -> Result<Objects, Ini
         _ => (chunk.file, chunk.line, Vec::new(), Vec::new()),
     };
 
-    manifests::read(paths, selection, parse, |(file, start, documents, text)| {
+    let read = manifests::read(paths, selection, parse, |(file, start, documents, text)| {
+        let is_replaced = !replaced.is_empty()
+            && fs::canonicalize(&*file).is_ok_and(|path| replaced.contains(&path));
         let only_text = (documents.len() == 1).then_some(&text[..]);
         for document in documents {
             match document {
@@ -74,14 +131,20 @@ fn read_files(paths: &[String], selection: Selection<'_>) -> Result<Objects, Ini
                         .declarations
                         .push((value, origin(&file, line, text)));
                 }
+                Parsed::Object(..) if is_replaced => {}
                 Parsed::Object(_, value) => objects.values.push(value),
                 Parsed::Problem(line, _) => objects
                     .unread
                     .push(format!("{file}:{line} is not valid YAML")),
             }
         }
-    })?;
-    Ok(objects)
+    });
+
+    match read {
+        // The directory may have only source code, or a chart in a hidden directory.
+        Ok(()) | Err(ManifestError::EmptyDirectory(_)) => Ok(objects),
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn is_declaration(value: &Value) -> bool {

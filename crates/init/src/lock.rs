@@ -8,6 +8,7 @@ use fencedlock_audit::{
     },
 };
 use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
+use fencedlock_core::util::command_target::Program;
 use fencedlock_core::{
     api::{BoundaryType, LockClass},
     util::{
@@ -143,18 +144,15 @@ impl<'a> PlannedLock<'a> {
     }
 
     /// The answer for a lock that has its boundary in the chosen store.
-    pub(super) fn already_fenced(
-        &self,
-        boundary: &ExistingBoundary,
-        choices: &Choices,
-    ) -> InitError {
+    pub(super) fn already_fenced(&self, boundary: &ExistingBoundary) -> InitError {
+        let Self {
+            namespace, name, ..
+        } = self;
         InitError::Invalid(format!(
-            "FencedLock {}/{} already has {}, so there is nothing to generate: edit that boundary, and see what it \
-             lacks with {}. If this is another lock, pass --lock with a new name",
-            self.namespace,
-            self.name,
-            boundary.describe(),
-            self.status_command(choices)
+            "FencedLock {namespace}/{name} already has {}, so there is nothing to generate: edit that boundary, and see what it \
+             lacks with fencedlock status {name} --namespace {namespace}. If this is another lock, pass --lock with \
+             a new name",
+            boundary.describe()
         ))
     }
 
@@ -344,7 +342,7 @@ impl<'a> PlannedLock<'a> {
         } = self;
         format!(
             "fencedlock status {name} --namespace {namespace}{}",
-            choices.context_flag("--context")
+            choices.target.options(Program::Fencedlock)
         )
     }
 

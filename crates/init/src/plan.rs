@@ -30,6 +30,10 @@ pub fn plan(
         output
     };
 
+    for note in &mut output.notes {
+        *note = choices.target.apply(note);
+    }
+
     output.notes.extend(
         facts
             .unread

@@ -140,14 +140,17 @@ impl SourceLock {
 
 /// Accepts any line of a file. What the audit finds there only adds the lock's name, library and other calls.
 /// `database` is the type that the user has named.
-pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceLock, InitError> {
+pub fn read(
+    place: &SourceRef,
+    database: Option<DatabaseType>,
+    config: &AuditConfig,
+) -> Result<SourceLock, InitError> {
     let (canonical, text) = check_place(place)?;
     let directories = project_directories(&place.file);
     let root = directories
         .last()
         .map_or_else(|| ".".into(), |root| root.to_string_lossy());
-    let (found, exclude) =
-        find_sites(&root).map_err(|error| InitError::Invalid(error.to_string()))?;
+    let (found, exclude) = find_sites(&root, config)?;
 
     let language = match kind_of_text(&place.file, &text) {
         Some(SourceKind::Supported(language)) => Some(language),
@@ -361,13 +364,12 @@ fn has_build_file(directory: &Path) -> bool {
 
 /// Searches a whole project, because a call may take its lock through a function in another file. Also returns
 /// the paths that the project excludes.
-fn find_sites(root: &str) -> Result<(SourceLocks, Exclude), ScanError> {
-    let config = AuditConfig::read(None)?;
+fn find_sites(root: &str, config: &AuditConfig) -> Result<(SourceLocks, Exclude), ScanError> {
     let patterns = config.patterns();
     let exclude = Exclude::new(&config.exclude)?;
     let options = ReadOptions {
         exclude: &exclude,
-        namespace: config.namespace.as_deref().unwrap_or("default"),
+        namespace: config.default_namespace(),
         patterns: Some(&patterns),
         render: RenderOptions {
             timeout: None,

@@ -2,6 +2,7 @@
 //! and crates/mysql/tests/mysql/init.rs.
 
 use fencedlock_core::api::LockClass;
+use fencedlock_core::util::command_target::CommandTarget;
 use fencedlock_store::catalogue::{Catalogue, Role, Table};
 use serde_json::{Value, json};
 
@@ -40,21 +41,23 @@ fn no_choices() -> Choices {
         secret: None,
         operator_role: None,
         operator: "fencedlock/fencedlock".parse().unwrap(),
-        context: None,
-        kubeconfig: None,
+        target: CommandTarget::default(),
     }
 }
 
 #[test]
 fn generated_commands_address_the_chosen_cluster() {
     let choices = Choices {
-        context: Some("prod".into()),
-        kubeconfig: Some("/a b".into()),
+        target: CommandTarget {
+            context: Some("prod".into()),
+            kubeconfig: Some("/a b".into()),
+            namespace: None,
+        },
         ..no_choices()
     };
     assert_eq!(
         choices.kubectl(),
-        "kubectl --kubeconfig '/a b' --context 'prod'"
+        "kubectl --kubeconfig '/a b' --context prod"
     );
 }
 
@@ -81,7 +84,7 @@ fn deployment(replicas: u32, containers: &Value, others: &[Value]) -> WorkloadFa
             .into_iter()
             .map(|object| (object, Origin::Cluster))
             .collect(),
-        unread: Vec::new(),
+        ..Objects::default()
     };
     WorkloadFacts::new(&"deploy/app".parse().unwrap(), "shop", false, objects).unwrap()
 }

@@ -16,6 +16,7 @@ use super::neighbours;
 use crate::cli::{
     failure::{Failure, runtime},
     support::cluster,
+    target,
 };
 
 pub(super) fn gather(
@@ -50,9 +51,18 @@ pub(in crate::cli) async fn connect(
     all_namespaces: bool,
     read_timeout: Option<Duration>,
 ) -> Result<ClusterReader, Failure> {
-    let (client, namespace, context) =
+    let (client, namespace) =
         cluster::connect_with_timeout(context, namespace, read_timeout).await?;
-    Ok(ClusterReader::open(client, (!all_namespaces).then_some(namespace), context).await?)
+    if all_namespaces {
+        target::select_all_namespaces();
+    }
+
+    Ok(ClusterReader::open(
+        client,
+        (!all_namespaces).then_some(namespace),
+        target::current(),
+    )
+    .await?)
 }
 
 /// A progress indicator on standard error.
@@ -66,5 +76,5 @@ pub(in crate::cli) fn spinner() -> ProgressBar {
 pub(in crate::cli) fn print_notes(notes: &[String]) -> io::Result<()> {
     notes
         .iter()
-        .try_for_each(|note| writeln!(io::stderr(), "note: {note}"))
+        .try_for_each(|note| writeln!(io::stderr(), "note: {}", target::message(note)))
 }

@@ -2,16 +2,15 @@
 
 use std::{
     collections::BTreeMap,
-    io::{self, IsTerminal, Write},
+    io::{self, Write},
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use fencedlock_audit::{
     assess::{lookup::AuditOptions, project::Project},
     baseline::Baseline,
+    init_command::MAX_PATHS,
     labels::DEFAULT_TEAM_LABEL,
-    manifests::Exclude,
     next_step::path,
     report::{AuditReport, TerminalStyle},
     scan::{
@@ -19,11 +18,13 @@ use fencedlock_audit::{
         config::{AuditConfig, FailOn},
         files,
         files::ReadOptions,
-        render::{RenderOptions, ValuesFile},
     },
 };
 use fencedlock_catalog::findings::{Severity, catalogue::CRITICAL_LOCK_GONE};
-use fencedlock_core::util::text::{plural, printable, shell_quoted, shorten};
+use fencedlock_core::util::{
+    command_target::Program,
+    text::{plural, shell_quoted},
+};
 use k8s_openapi::jiff::Timestamp;
 
 #[cfg(feature = "operator")]
@@ -32,7 +33,11 @@ use super::{
     explain,
     output::{self, Output},
 };
-use crate::cli::failure::{EXIT_PROBLEM_FOUND, Failure};
+use crate::cli::{
+    failure::{EXIT_PROBLEM_FOUND, Failure},
+    input_options::{self, InputOptions},
+    target,
+};
 
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = AFTER_HELP)]
@@ -42,7 +47,7 @@ pub(crate) struct Args {
     #[arg(required_unless_present_any = ["cluster", "explain"], value_name = "PATH")]
     paths: Vec<String>,
     /// Audit the kubeconfig's cluster instead of manifests (read-only)
-    #[arg(long, conflicts_with = "paths")]
+    #[arg(long, conflicts_with_all = ["paths", "values", "no_render"])]
     cluster: bool,
     /// The kubeconfig context to use
     #[arg(long, value_name = "NAME")]
@@ -68,18 +73,8 @@ pub(crate) struct Args {
     /// Evaluate at this time instead of now, such as 2029-01-01T00:00:00Z, to preview expirations
     #[arg(long, value_name = "TIME")]
     as_of: Option<Timestamp>,
-    /// Exclude files and directories that match a pattern, such as '**/testdata/**'. Can be repeated
-    #[arg(long, value_name = "GLOB")]
-    exclude: Vec<String>,
-    /// A Helm values file for the chart in the directory CHART, or for all charts. Can be repeated
-    #[arg(long, value_name = "[CHART=]FILE", conflicts_with_all = ["cluster", "no_render"])]
-    values: Vec<ValuesFile>,
-    /// Do not run helm, kustomize or kubectl to render charts and kustomizations
-    #[arg(long, conflicts_with = "cluster")]
-    no_render: bool,
-    /// The time limit for rendering one chart or kustomization
-    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=3600))]
-    render_timeout: u64,
+    #[command(flatten)]
+    input: InputOptions,
     /// Do not search source code for locks
     #[arg(long, conflicts_with = "cluster")]
     no_source: bool,
@@ -95,9 +90,6 @@ pub(crate) struct Args {
     /// Write the current findings to a baseline file, and exit with 0
     #[arg(long, value_name = "FILE", conflicts_with = "scaffold")]
     write_baseline: Option<PathBuf>,
-    /// The audit configuration file (default: .fencedlock.yaml in the current directory, if it exists)
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
     /// Print a FencedLock manifest for each undeclared lock, leaving its class for you to choose, and suggest
     /// a boundary for each controller
     #[arg(long, conflicts_with_all = ["output", "fail_on"])]
@@ -134,24 +126,16 @@ To suppress a finding until a date, annotate the object:
 impl Args {
     /// The command that reads the same input again.
     fn command(&self) -> String {
-        /// A shell pattern can expand to many files, which would hide the rest of a suggested command.
-        const MAX_PATHS: usize = 3;
-
         let mut words = vec!["fencedlock audit".to_owned()];
         if self.paths.len() > MAX_PATHS {
             words.push("PATH...".to_owned());
         } else {
-            words.extend(
-                self.paths
-                    .iter()
-                    .map(|own| if own == "-" { own.clone() } else { path(own) }),
-            );
+            words.extend(self.paths.iter().map(|own| path(own)));
         }
 
         let switches = [
             (self.cluster, "--cluster"),
             (self.all_namespaces, "-A"),
-            (self.no_render, "--no-render"),
             (self.no_source, "--no-source"),
         ];
         words.extend(
@@ -161,31 +145,11 @@ impl Args {
                 .map(|(_, flag)| flag.to_owned()),
         );
 
-        words.extend(self.options_with_values());
+        let target = target::current();
+        let namespace = target.namespace.as_ref().or(self.namespace.as_ref());
+        words.extend(namespace.map(|name| format!("-n {}", shell_quoted(name))));
 
-        words.join(" ")
-    }
-
-    /// The given options that select the input, each with its quoted value.
-    fn options_with_values(&self) -> impl Iterator<Item = String> {
-        let context = self.context.iter().map(|name| ("--context", name.clone()));
-        let namespace = self.namespace.iter().map(|name| ("-n", name.clone()));
-        let excluded = self.exclude.iter().map(|glob| ("--exclude", glob.clone()));
-        let values = self
-            .values
-            .iter()
-            .map(|values| ("--values", values.to_string()));
-        let config = self
-            .config
-            .iter()
-            .map(|file| ("--config", file.display().to_string()));
-
-        let options = context
-            .chain(namespace)
-            .chain(excluded)
-            .chain(values)
-            .chain(config);
-        options.map(|(flag, value)| format!("{flag} {}", shell_quoted(&value)))
+        words.join(" ") + &target.options(Program::Fencedlock) + &self.input.repeated()
     }
 }
 
@@ -195,7 +159,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     }
     check_arguments(args)?;
 
-    let config = AuditConfig::read(args.config.as_deref())?;
+    let config = AuditConfig::read(args.input.config.as_deref())?;
     let baseline = read_baseline(args, &config)?;
     let options = AuditOptions {
         now: args.as_of.unwrap_or_else(Timestamp::now),
@@ -224,8 +188,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         let namespace = args
             .namespace
             .as_deref()
-            .or(config.namespace.as_deref())
-            .unwrap_or("default");
+            .unwrap_or_else(|| config.default_namespace());
         let project = read_files(args, &config, namespace)?;
         if args.scaffold {
             return print_scaffold(&project.scaffold(namespace, &options));
@@ -254,6 +217,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         return Ok(0);
     }
 
+    if args.cluster {
+        result.direct_commands_to(&target::current());
+    }
     let report = AuditReport {
         result: &result,
         options: &options,
@@ -323,36 +289,23 @@ fn print_scaffold(manifests: &str) -> Result<u8, Failure> {
 fn read_files(args: &Args, config: &AuditConfig, namespace: &str) -> Result<Project, Failure> {
     let patterns = config.patterns();
     let options = ReadOptions {
-        exclude: &Exclude::new(&[args.exclude.as_slice(), config.exclude.as_slice()].concat())?,
+        exclude: &args.input.exclude(config)?,
         namespace,
         patterns: (!args.no_source).then_some(&patterns),
-        render: RenderOptions {
-            timeout: (!args.no_render).then(|| Duration::from_secs(args.render_timeout)),
-            charts: &config.charts,
-            values: &args.values,
-            progress: &show_render_progress,
-        },
+        render: args.input.render(config),
     };
 
     let read = files::read(&args.paths, &options);
-    show_progress("");
-    Ok(read?)
-}
+    input_options::clear_progress();
+    let mut project = read?;
 
-/// Shows which chart or kustomization is being rendered.
-fn show_render_progress(number: usize, total: usize, path: &Path) {
-    let text = format!(
-        "Rendering {number}/{total}: {}",
-        printable(&path.to_string_lossy())
-    );
-    show_progress(&shorten(&text, 78));
-}
-
-/// Overwrites the terminal's last line. Write errors are ignored, because progress is optional.
-fn show_progress(text: &str) {
-    if io::stderr().is_terminal() {
-        drop(io::stderr().write_all(format!("\r\x1b[K{text}").as_bytes()));
-    }
+    let input = &mut project.init_input;
+    input.paths.clone_from(&args.paths);
+    input.options = args.input.repeated();
+    config
+        .default_namespace()
+        .clone_into(&mut input.default_namespace);
+    Ok(project)
 }
 
 /// Fails, because a build without the `operator` feature can only audit manifests.

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use fencedlock_core::util::text::{plural, printable};
+use fencedlock_core::util::text::plural;
 use fencedlock_init::NamespacedName;
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
@@ -13,6 +13,7 @@ use super::{
     secrets::Address,
     trial::Trial,
 };
+use crate::cli::target;
 use crate::cli::{
     failure::{EXIT_ERROR, EXIT_PROBLEM_FOUND, Failure},
     support::cluster,
@@ -89,6 +90,9 @@ async fn try_manifests(args: &Args, client: &Client, namespace: &str) -> Result<
 
 /// Prints a line for each test of the installation, and a summary.
 async fn test_installation(args: &Args, client: &Client) -> Result<u8, Failure> {
+    if args.namespace.is_none() {
+        target::select_all_namespaces();
+    }
     let installation = gather::gather(client, args.namespace.as_ref()).await?;
     let findings = findings::evaluate(&installation);
 
@@ -104,15 +108,15 @@ async fn test_installation(args: &Args, client: &Client) -> Result<u8, Failure> 
             out,
             "{:<9}{subject:<13}{}",
             outcome.label(),
-            printable(message)
+            target::message(message)
         )?;
         for detail in details {
-            writeln!(out, "{:<22}- {}", "", printable(detail))?;
+            writeln!(out, "{:<22}- {}", "", target::message(detail))?;
         }
     }
 
     let (code, summary) = summarize(&findings);
-    writeln!(out, "\n{summary}")?;
+    writeln!(out, "\n{}", target::message(&summary))?;
     Ok(code)
 }
 

@@ -2,13 +2,17 @@
 
 use std::fmt::Write as _;
 
-use fencedlock_core::util::text::{plural, printable};
+use fencedlock_core::util::{
+    command_target::CommandTarget,
+    text::{plural, printable},
+};
 use k8s_openapi::jiff::Timestamp;
 
 use super::trial::Results;
 use crate::cli::{
     failure::{EXIT_ERROR, EXIT_PROBLEM_FOUND},
     support::fix_script::{self, title},
+    target,
 };
 
 /// The number of problems, and of tests that could not run.
@@ -26,10 +30,17 @@ pub(super) fn exit_code(results: &Results) -> u8 {
     }
 }
 
+/// The target of the commands for a lock, which is given as `NAMESPACE/NAME`.
+fn target_of(lock: &str) -> CommandTarget {
+    let (namespace, _) = lock.split_once('/').unwrap_or_default();
+    target::current().in_namespace(namespace)
+}
+
 pub(super) fn problems(results: &Results) -> String {
     let mut text = String::new();
     // Writing to a String cannot fail.
     for (lock, result) in results {
+        let target = target_of(lock);
         let state = match result.problems.len() {
             0 if result.unknown.is_empty() => "ok".to_owned(),
             0 => "unknown".to_owned(),
@@ -41,18 +52,22 @@ pub(super) fn problems(results: &Results) -> String {
                 text,
                 "{number:>3}. {}\n     {}",
                 title(problem),
-                printable(&problem.message)
+                printable(&target.apply(&problem.message))
             );
         }
         for cause in &result.unknown {
-            let _ = writeln!(text, "  Could not check {}", printable(cause));
+            let _ = writeln!(
+                text,
+                "  Could not check {}",
+                printable(&target.apply(cause))
+            );
         }
         for (name, note) in &result.notes {
             let _ = writeln!(
                 text,
                 "  Write boundary {}: {}.",
                 printable(name),
-                printable(note)
+                printable(&target.apply(note))
             );
         }
     }
@@ -95,7 +110,13 @@ pub(super) fn fixes(results: &Results, now: Timestamp) -> String {
         if result.problems.is_empty() && !result.unknown.is_empty() {
             return caveat.to_owned();
         }
-        fix_script::render(lock, &result.declarations, &result.problems, now) + caveat
+        fix_script::render(
+            lock,
+            &result.declarations,
+            &result.problems,
+            &target_of(lock),
+            now,
+        ) + caveat
     });
     scripts.collect::<Vec<_>>().join("\n")
 }

@@ -13,6 +13,7 @@ use super::{
     args::{Args, Format},
     plan,
 };
+use crate::cli::target;
 use crate::cli::{
     failure::{EXIT_PROBLEM_FOUND, Failure},
     support::prompt,
@@ -87,7 +88,13 @@ async fn drill_lock(
     report: &mut Vec<u8>,
 ) -> Result<Outcome, Failure> {
     let handle = args.cluster.lock_handle(name, args.timeout).await?;
-    let result = Box::pin(lock::run(&handle, plan, &warn_of_real_effects, console)).await?;
+    let mut result = Box::pin(lock::run(&handle, plan, &warn_of_real_effects, console)).await?;
+
+    let (drill, target) = (&mut result.drill, target::current());
+    drill.lock.open = drill.lock.open.take().map(|problem| target.apply(&problem));
+    for boundary in &mut drill.boundaries {
+        boundary.direct_to(&target);
+    }
 
     match args.output.format {
         Format::Text => report.extend(lock::text::render(&result).bytes()),

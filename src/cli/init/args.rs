@@ -2,16 +2,22 @@
 
 use std::path::PathBuf;
 
-use fencedlock_client::apiserver::kubeconfig;
-use fencedlock_core::api::{BoundaryType, LockClass};
+use fencedlock_core::{
+    api::{BoundaryType, LockClass},
+    util::command_target::CommandTarget,
+};
 use fencedlock_init::{
     Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class, source::SourceRef,
 };
 use k8s_openapi::jiff::Timestamp;
 
-use crate::cli::support::{claim_delivery::ClaimDeliveryArgs, database::DatabaseArgs};
+use crate::cli::{
+    input_options::InputOptions,
+    support::{claim_delivery::ClaimDeliveryArgs, cluster, database::DatabaseArgs},
+};
 
 const COMMAND: &str = "Workloads without a leader election";
+const FILES: &str = "With --filename";
 const DATABASE: &str = "The database boundary";
 
 /// The values of `--database-type`.
@@ -36,6 +42,7 @@ impl StoreType {
 }
 
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("values", |arg| arg.requires("filename")))]
 #[command(after_help = "\
 It changes nothing in the cluster or the database, and overwrites no file. On a terminal it asks for missing \
 values. With a PostgreSQL or MySQL URL in FENCEDLOCK_DATABASE_URL, it proposes tables and roles from the \
@@ -49,8 +56,8 @@ pub(crate) struct Args {
     /// A CronJob, Job, Deployment, StatefulSet or DaemonSet, such as cronjob/report
     #[arg(value_name = "KIND/NAME")]
     pub(super) workload: WorkloadRef,
-    /// Read manifests from this file or directory, or - for standard input, instead of the cluster. Can be
-    /// repeated
+    /// Read manifests from this file or directory, or - for standard input, instead of the cluster. Charts and
+    /// kustomizations are rendered as in the audit. Can be repeated
     #[arg(long, short, value_name = "PATH")]
     pub(super) filename: Vec<String>,
     /// The namespace of the workload (default: the context's; with --filename, the manifest's or default)
@@ -142,6 +149,12 @@ pub(crate) struct Args {
     secret: Option<String>,
     #[command(flatten)]
     pub(super) database: DatabaseArgs,
+
+    /// The chart or overlay to take the workload from if several have it, by its name in the audit's report
+    #[arg(long, value_name = "NAME", requires = "filename", help_heading = FILES)]
+    pub(super) environment: Option<String>,
+    #[command(flatten, next_help_heading = FILES)]
+    pub(super) input: InputOptions,
 }
 
 impl Args {
@@ -168,14 +181,11 @@ impl Args {
             secret: self.secret.clone(),
             operator_role: self.operator_role.clone(),
             operator: self.operator.clone(),
-            context: self.context.clone(),
-            // The commands may run in another directory.
-            kubeconfig: kubeconfig::selected().map(|path| {
-                std::path::absolute(&path)
-                    .unwrap_or(path)
-                    .display()
-                    .to_string()
-            }),
+            target: CommandTarget {
+                kubeconfig: cluster::selected_kubeconfig(),
+                context: self.context.clone(),
+                namespace: None,
+            },
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use fencedlock_core::{api::BoundaryType, util::text::printable};
+use fencedlock_audit::scan::{config::AuditConfig, files::ReadOptions};
+use fencedlock_core::api::BoundaryType;
 use fencedlock_init::{Choices, DatabaseType, InitError, WorkloadFacts, gather, source};
 use fencedlock_registry::manual_guards;
 use fencedlock_store::catalogue::Catalogue;
@@ -10,17 +11,20 @@ use fencedlock_store::catalogue::Catalogue;
 use super::args::{Args, StoreType};
 use crate::cli::{
     failure::{Failure, runtime},
+    input_options,
     support::cluster,
+    target,
 };
 
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let store = store_type(args)?;
     let named = store.and_then(DatabaseType::of);
 
+    let config = AuditConfig::read(args.input.config.as_deref())?;
     let source = args
         .source
         .as_ref()
-        .map(|place| source::read(place, named))
+        .map(|place| source::read(place, named, &config))
         .transpose()?;
 
     let by_default = source
@@ -30,7 +34,14 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     choices.redis_keys = (store == Some(BoundaryType::Redis)).then(|| args.keys.clone());
 
     let runtime = runtime()?;
-    let mut facts = runtime.block_on(read_facts(args, &choices))?;
+    let mut facts = if args.filename.is_empty() {
+        let facts = runtime.block_on(read_cluster(args, &choices))?;
+        choices.target = target::current();
+        facts
+    } else {
+        target::select(choices.target.clone());
+        read_files(args, &config)?
+    };
     if let Some(source) = source {
         gather::add_source(&mut facts, source)?;
     }
@@ -92,25 +103,38 @@ fn store_type(args: &Args) -> Result<Option<BoundaryType>, Failure> {
     Ok(Some(of_url))
 }
 
-async fn read_facts(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Failure> {
-    if args.filename.is_empty() {
-        let (client, namespace) =
-            cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
-        let objects =
-            gather::from_cluster(&client, &namespace, &args.workload, &choices.operator).await?;
-        let mut facts = WorkloadFacts::new(&args.workload, &namespace, true, objects)?;
-        let further = gather::beside_leases(&client, &facts, choices.lease.as_ref()).await;
-        facts.add_declarations(further);
-        return Ok(facts);
-    }
+async fn read_cluster(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Failure> {
+    let (client, namespace) =
+        cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
+    let objects =
+        gather::from_cluster(&client, &namespace, &args.workload, &choices.operator).await?;
 
-    let namespace = args.namespace.as_deref();
-    let objects = gather::from_files(&args.filename)?;
+    let mut facts = WorkloadFacts::new(&args.workload, &namespace, true, objects)?;
+    let further = gather::beside_leases(&client, &facts, choices.lease.as_ref()).await;
+    facts.add_declarations(further);
+    Ok(facts)
+}
+
+fn read_files(args: &Args, config: &AuditConfig) -> Result<WorkloadFacts, Failure> {
+    let given = args.namespace.as_deref();
+    let namespace = given.unwrap_or_else(|| config.default_namespace());
+    let patterns = config.patterns();
+    let options = ReadOptions {
+        exclude: &args.input.exclude(config)?,
+        namespace,
+        patterns: Some(&patterns),
+        render: args.input.render(config),
+    };
+
+    let environment = args.environment.as_deref();
+    let objects = gather::from_files(&args.filename, &options, environment, &args.workload);
+    input_options::clear_progress();
+
     Ok(WorkloadFacts::new(
         &args.workload,
-        namespace.unwrap_or("default"),
-        namespace.is_some(),
-        objects,
+        namespace,
+        given.is_some(),
+        objects?,
     )?)
 }
 
@@ -132,7 +156,7 @@ async fn read_catalogue(args: &Args, choices: &Choices) -> Result<Option<Catalog
 }
 
 fn ask(question: &str) -> Result<String, Failure> {
-    write!(io::stderr(), "{}\n> ", printable(question))?;
+    write!(io::stderr(), "{}\n> ", target::message(question))?;
     let mut answer = String::new();
     if io::stdin().read_line(&mut answer)? == 0 {
         return Err(Failure::Other(

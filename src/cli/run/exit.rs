@@ -2,6 +2,8 @@
 
 use std::io::{self, Write};
 
+use crate::cli::target;
+
 /// The Lease was acquired, and the operator did not respond.
 pub(super) const NO_OPERATOR: u8 = 122;
 /// The lock was lost, and the command was stopped.
@@ -22,5 +24,6 @@ pub(super) struct EarlyExit {
 }
 
 pub(super) fn report(text: &str) {
+    let text = target::current().apply(text);
     drop(writeln!(io::stderr(), "fencedlock run: {text}"));
 }

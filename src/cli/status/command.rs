@@ -6,7 +6,7 @@ use std::{
 };
 
 use fencedlock_audit::labels::DEFAULT_TEAM_LABEL;
-use fencedlock_core::{api::ShortDuration, util::text::printable};
+use fencedlock_core::api::ShortDuration;
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
 
@@ -21,6 +21,7 @@ use super::{
 use crate::cli::{
     failure::Failure,
     support::{cluster::ClusterArgs, object_name::ObjectName},
+    target,
 };
 
 /// `--watch` polls, because a proof, a Lease or a heartbeat expires without an event.
@@ -73,6 +74,9 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         return show(&client, &namespace, object, args).await;
     }
 
+    if args.all_namespaces {
+        target::select_all_namespaces();
+    }
     let mut printer = Printer::new(
         args.output,
         args.all_namespaces,
@@ -83,7 +87,7 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let mut listing = read_listing(&client, &namespace, args).await?;
     loop {
         for note in printer.new_notes(&listing.notes) {
-            writeln!(io::stderr(), "{}", printable(&note))?;
+            writeln!(io::stderr(), "{}", target::message(&note))?;
         }
         write!(
             io::stdout(),

@@ -6,7 +6,10 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::gather::LockDetails;
-use crate::cli::support::fix_script::{self, Declaration};
+use crate::cli::{
+    support::fix_script::{self, Declaration},
+    target,
+};
 
 pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp) -> String {
     let lock = format!(
@@ -32,5 +35,5 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
         })
         .collect();
 
-    fix_script::render(&lock, &declarations, problems, now)
+    fix_script::render(&lock, &declarations, problems, &target::current(), now)
 }

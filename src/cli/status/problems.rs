@@ -8,7 +8,7 @@ use fencedlock_core::{
         Fenced, FencedLock, FencedLockStatus, Fix, LimitName, LockClass, Problem, Reason, Verdict,
         WriteBoundary, kinds::ObserveBehaviour,
     },
-    util::text::{age, printable, shell_quoted},
+    util::text::{age, shell_quoted},
 };
 use fencedlock_rules::{
     coverage::catch_all,
@@ -21,7 +21,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::gather::LockDetails;
-use crate::cli::support::fix_script::title;
+use crate::cli::{support::fix_script::title, target};
 
 /// The caution of the switch to mode Enforce in a store that counts no writes.
 const UNCOUNTED: &str = "Every worker must run under fencedlock run, and be restarted after the switch. It can then \
@@ -298,16 +298,14 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
             title(problem),
             checked.unwrap_or_default()
         );
-        let _ = writeln!(text, "     {}", printable(&problem.message));
+        let _ = writeln!(text, "     {}", target::message(&problem.message));
     }
 
     if problems.iter().any(|problem| problem.fix.is_some()) {
         let name = details.lock.name_any();
         let namespace = details.lock.namespace().unwrap_or_default();
-        let _ = writeln!(
-            text,
-            "For the SQL, commands and YAML, run: fencedlock status {name} -n {namespace} --fixes"
-        );
+        let command = target::message(&format!("fencedlock status {name} -n {namespace} --fixes"));
+        let _ = writeln!(text, "For the SQL, commands and YAML, run: {command}");
     }
     text
 }

@@ -28,6 +28,7 @@ use k8s_openapi::{
 use kube::ResourceExt;
 
 use super::{deletion, gather::LockDetails, problems};
+use crate::cli::target;
 
 /// The lock's status without the statements that are no longer true, and the boundaries whose verdict has expired.
 pub(super) fn current_status(
@@ -42,7 +43,7 @@ pub(super) fn current_status(
     (status, expired)
 }
 
-/// Renders the output. Pure, so that it can be tested without a cluster.
+/// Renders the output. It reads no cluster, so it can be tested without one.
 pub(super) fn render(
     details: &LockDetails,
     team_label: &str,
@@ -77,7 +78,7 @@ pub(super) fn render(
 
     let notes = details.notes.iter().filter(|note| !note.is_outage);
     for explanation in notes.map(|note| &note.text).chain(&details.list_errors) {
-        let _ = writeln!(text, "\nNote: {}", printable(explanation));
+        let _ = writeln!(text, "\nNote: {}", target::message(explanation));
     }
     text
 }
@@ -166,7 +167,10 @@ fn overview(
     );
 
     for (name, readiness) in problems::readiness(details, status, since, now) {
-        line("Enforce:", &enforce_line(&name, &readiness));
+        line(
+            "Enforce:",
+            &target::message(&enforce_line(&name, &readiness)),
+        );
     }
 
     text
@@ -188,14 +192,14 @@ impl PrintedMessages {
     /// Abbreviates a message, and remembers it if it is new.
     fn deduplicate(&mut self, message: &str) -> String {
         let text = self.abbreviate(message);
-        if text.len() > 60 && text == printable(message) {
+        if text.len() > 60 && text == target::message(message) {
             self.0.push(text.clone());
         }
         text
     }
 
     fn abbreviate(&self, message: &str) -> String {
-        let text = printable(message);
+        let text = target::message(message);
         match self.0.iter().find(|earlier| text.contains(*earlier)) {
             Some(earlier) => text.replace(earlier, "(as above)"),
             None => text,
@@ -347,7 +351,7 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
             .as_ref()
             .map_or_default(|boundary| format!(" at write boundary {boundary:?}"));
         let explanation = find(&status.conditions, on_lock::EPOCH_ACTIVE)
-            .map_or("", |condition| condition.message.as_str());
+            .map_or_default(|condition| target::message(&condition.message));
         return format!(
             "{:?} for {}{at}: {explanation}",
             owner.grant,
@@ -519,8 +523,9 @@ fn last_claim(boundary: &WriteBoundary, now: Timestamp) -> Option<String> {
         .and_then(|status| status.last_claim_at.as_ref())
     {
         Some(at) => format!(
-            "{} ago, as of the last proof (fencedlock drill repeats it)",
-            age(at.0, now)
+            "{} ago, as of the last proof ({} repeats it)",
+            age(at.0, now),
+            target::message("fencedlock drill")
         ),
         None => expected.as_ref().map(|_| "none recorded".to_owned())?,
     };

@@ -13,6 +13,7 @@ use kube::{ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use super::{gather::LockDetails, problems, render};
+use crate::cli::target;
 
 /// The columns after NAME. The last six appear only with `-o wide`.
 pub(super) const COLUMNS: [&str; 15] = [
@@ -81,8 +82,14 @@ impl Row {
 
         let owner = status.owner.as_ref();
         let grant = render::ended_grant(details, &status).map(|(state, _)| state.to_owned());
-        let problems = bounded(problems::list(details, &status), LOCK_BOUNDS);
-        let outage = problems::outages(details).next();
+        let mut problems = bounded(problems::list(details, &status), LOCK_BOUNDS);
+        let mut outage = problems::outages(details).next();
+
+        let target = target::current().in_namespace(&lock.namespace().unwrap_or_default());
+        for problem in problems.iter_mut().chain(&mut outage) {
+            problem.direct_to(&target);
+        }
+
         let (reason, message) = problems
             .first()
             .or(outage.as_ref())

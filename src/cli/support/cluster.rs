@@ -1,14 +1,18 @@
 //! Connects a command to the cluster of a given kubeconfig context, or to the one inferred from the
 //! environment.
 
-use std::time::Duration;
+use std::{
+    env,
+    path::{self, PathBuf},
+    time::Duration,
+};
 
 use fencedlock_admin::LockHandle;
 use fencedlock_client::apiserver::{connect::Cluster, kubeconfig, transport::Timeouts};
-use fencedlock_core::api::ShortDuration;
+use fencedlock_core::{api::ShortDuration, util::command_target::CommandTarget};
 use kube::Client;
 
-use crate::cli::failure::Failure;
+use crate::cli::{failure::Failure, target};
 
 /// Options that select the cluster and namespace of a lock.
 #[derive(Debug, clap::Args)]
@@ -48,18 +52,15 @@ pub(crate) async fn connect(
     context: Option<&String>,
     namespace: Option<&String>,
 ) -> Result<(Client, String), Failure> {
-    connect_with_timeout(context, namespace, None)
-        .await
-        .map(|(client, namespace, _)| (client, namespace))
+    connect_with_timeout(context, namespace, None).await
 }
 
-/// Like `connect`, with a read timeout. Also returns the context's name, which is `None` with
-/// the in-cluster configuration.
+/// Like `connect`, with a read timeout. Both make the cluster and the namespace the target of all printed commands.
 pub(crate) async fn connect_with_timeout(
     context: Option<&String>,
     namespace: Option<&String>,
     read_timeout: Option<Duration>,
-) -> Result<(Client, String, Option<String>), Failure> {
+) -> Result<(Client, String), Failure> {
     let mut cluster = Cluster::load(context.map(String::as_str)).await.map_err(|error| {
         Failure::Other(if context.is_some() || kubeconfig::selected().is_some() {
             format!("the kubeconfig cannot be used: {error}")
@@ -75,11 +76,36 @@ pub(crate) async fn connect_with_timeout(
         Failure::Other(format!("cannot create a client for the cluster: {error}"))
     })?;
 
-    Ok((
-        client,
-        namespace
-            .cloned()
-            .unwrap_or(cluster.config.default_namespace),
-        cluster.context,
-    ))
+    let namespace = namespace
+        .cloned()
+        .unwrap_or(cluster.config.default_namespace);
+    target::select(CommandTarget {
+        // A pod's ServiceAccount has neither.
+        kubeconfig: cluster.context.as_ref().and_then(|_| kubeconfig_in_use()),
+        context: cluster.context,
+        namespace: Some(namespace.clone()),
+    });
+    Ok((client, namespace))
+}
+
+/// The absolute path of the file that `--kubeconfig` names, because a printed command may run in another directory.
+pub(crate) fn selected_kubeconfig() -> Option<String> {
+    kubeconfig::selected().map(absolute)
+}
+
+/// The file that `--kubeconfig` or `KUBECONFIG` names. Another terminal may have another file, with a context of the
+/// same name. `None` for the default file, and for a list of files, which no option can name.
+fn kubeconfig_in_use() -> Option<String> {
+    selected_kubeconfig().or_else(|| {
+        let variable = env::var_os("KUBECONFIG")?;
+        let files = env::split_paths(&variable).filter(|file| !file.as_os_str().is_empty());
+        let [file] = <[_; 1]>::try_from(files.collect::<Vec<_>>()).ok()?;
+
+        let default = env::home_dir().map(|home| home.join(".kube/config"));
+        (Some(&file) != default.as_ref()).then(|| absolute(file))
+    })
+}
+
+fn absolute(file: PathBuf) -> String {
+    path::absolute(&file).unwrap_or(file).display().to_string()
 }

@@ -2,7 +2,8 @@
 
 use fencedlock_admin::fencing::{BoundaryOutcome, FencingReport, FencingState};
 use fencedlock_audit::table;
-use fencedlock_core::util::text::printable;
+
+use crate::cli::target;
 
 /// Renders a table, and a note for each boundary that may accept a former owner. `heading` labels the last
 /// column, and `writer` names the former owner in the notes.
@@ -38,7 +39,7 @@ pub(crate) fn drain_notice(boundaries: &[String]) -> String {
 
 /// A warning that the boundary may accept writes of `writer`. `None` if it has no problem.
 fn note(boundary: &BoundaryOutcome, writer: &str) -> Option<String> {
-    let problem = printable(boundary.state.problem()?);
+    let problem = target::message(boundary.state.problem()?);
     Some(format!(
         "Writes of {writer} at {:?} may take effect: {problem}\n",
         boundary.name

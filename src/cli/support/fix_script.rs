@@ -7,7 +7,10 @@ use std::collections::BTreeMap;
 
 use fencedlock_core::{
     api::{Fix, Problem},
-    util::text::{printable, shell_quoted},
+    util::{
+        command_target::CommandTarget,
+        text::{printable, shell_quoted},
+    },
 };
 use fencedlock_rules::spec::{
     spec_changes::{difference, extend},
@@ -123,13 +126,19 @@ pub(crate) fn render(
     lock: &str,
     declarations: &Declarations,
     problems: &[Problem],
+    target: &CommandTarget,
     now: Timestamp,
 ) -> String {
     if problems.is_empty() {
         return format!("# Lock {} has nothing to fix.\n", printable(lock));
     }
 
-    let numbered = || (1..).zip(problems);
+    let mut problems = problems.to_vec();
+    for problem in &mut problems {
+        problem.direct_to(target);
+    }
+
+    let numbered = || (1..).zip(&problems);
     let entries: Vec<_> = numbered()
         .filter_map(|(number, problem)| {
             Some(Entry {
@@ -150,7 +159,7 @@ pub(crate) fn render(
 
     let patches = by_object
         .iter()
-        .flat_map(|(name, entries)| patches(declarations.get(name), entries, now));
+        .flat_map(|(name, entries)| patches(declarations.get(name), entries, target, now));
     paragraphs.push(titled(
         "# Changes to the spec. If the objects come from Git, make them there.",
         patches.collect(),
@@ -316,6 +325,7 @@ fn client_command(name: &str, type_: Option<&str>) -> String {
 fn patches(
     declaration: Option<&Declaration>,
     entries: &[Entry<'_>],
+    target: &CommandTarget,
     now: Timestamp,
 ) -> Vec<String> {
     let groups = group(entries, |entry| {
@@ -352,6 +362,7 @@ fn patches(
             declaration.place.as_deref(),
             &object,
             &changed,
+            target,
         ));
 
         if own_review == Review::None {
@@ -362,7 +373,13 @@ fn patches(
 }
 
 /// The command that turns `object` into `changed`. For a manifest at `place`, it only prints the fields to set.
-fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> Vec<String> {
+fn patch(
+    prefix: &str,
+    place: Option<&str>,
+    object: &Value,
+    changed: &Value,
+    target: &CommandTarget,
+) -> Vec<String> {
     let Some(patch) = difference(object, changed) else {
         return Vec::new();
     };
@@ -392,13 +409,14 @@ fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> 
         }
         let whole = json!({"apiVersion": object["apiVersion"], "kind": kind, "metadata": kept, "spec": changed["spec"]});
         return here_document(
-            &format!("{prefix}kubectl replace --force -f -"),
+            &format!("{prefix}{} replace --force -f -", target.kubectl()),
             yaml(&whole, ""),
         );
     }
 
     let command = format!(
-        "{prefix}kubectl patch {} {} -n {} --type=merge --patch {}",
+        "{prefix}{} patch {} {} -n {} --type=merge --patch {}",
+        target.kubectl(),
         shell_quoted(&kind.to_lowercase()),
         shell_quoted(&name),
         shell_quoted(&namespace),
@@ -468,6 +486,7 @@ mod tests {
             "n/a",
             &declarations,
             &problems,
+            &CommandTarget::default(),
             "2026-12-01T00:00:00Z".parse().unwrap(),
         )
     }

@@ -2,8 +2,8 @@
 <testsuites name="fencedlock" tests="4" skipped="0" failures="3" errors="0">
     <testsuite name="fencedlock audit" tests="4" skipped="0" errors="0" failures="3">
         <testcase name="CronJob shop/old-report" classname="fencedlock">
-            <failure message="the suppression of unfenced-singleton expired on 2026-07-01T00:00:00Z (goes with the old site): fix the finding, or renew the suppression if its reason still applies" type="suppression-expired">warning[suppression-expired] at deploy/web.yaml:51
-the suppression of unfenced-singleton expired on 2026-07-01T00:00:00Z (goes with the old site): fix the finding, or renew the suppression if its reason still applies</failure>
+            <failure message="the suppression of unfenced-singleton expired on 2026-07-01T00:00:00Z (&quot;goes with the old site&quot;): fix the finding, or renew the suppression if its reason still applies" type="suppression-expired">warning[suppression-expired] at deploy/web.yaml:51
+the suppression of unfenced-singleton expired on 2026-07-01T00:00:00Z (&quot;goes with the old site&quot;): fix the finding, or renew the suppression if its reason still applies</failure>
             <system-out>info[unfenced-singleton] at deploy/web.yaml:51
 concurrencyPolicy: Forbid lets one Job run at a time. This is an implicit lock that Kubernetes does not fence: a pod on an unreachable node keeps running while the next Job starts, and a retried pod can overlap with its predecessor. If concurrent instances would corrupt data, use a Lease and declare it (--scaffold generates the manifest)</system-out>
         </testcase>

@@ -4,7 +4,10 @@ use fencedlock_catalog::findings::{
     catalogue as rule,
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
-use fencedlock_core::api::{LockClass, Problem};
+use fencedlock_core::{
+    api::{LockClass, Problem},
+    util::command_target::CommandTarget,
+};
 use fencedlock_rules::verdict::{fenced::Fencing, lock::LockEvaluation};
 use fencedlock_source::{LockSite, SourceLocks};
 use k8s_openapi::jiff::Timestamp;
@@ -16,6 +19,7 @@ use super::{
 };
 use crate::{
     baseline::Environments,
+    init_command::InitInput,
     inventory::{DetectedLock, WorkloadTraits},
 };
 
@@ -101,12 +105,33 @@ pub struct Assessment {
     pub files: FileSummary,
     /// The environments, and the findings that occur in each.
     pub environments: Environments,
+    pub(crate) init_input: InitInput,
     pub(crate) traits: WorkloadTraits,
     /// The label that names the team of a detected lock.
     pub(crate) team_label: String,
 }
 
 impl Assessment {
+    /// Makes the commands in all messages and fixes act on the audited cluster, and in their object's namespace.
+    pub fn direct_commands_to(&mut self, target: &CommandTarget) {
+        for lock in &mut self.locks {
+            let target = target.in_namespace(&lock.id.namespace);
+            lock.judged.message = target.apply(&lock.judged.message);
+            for problem in &mut lock.problems {
+                problem.direct_to(&target);
+            }
+        }
+
+        for found in &mut self.findings {
+            let target = target.in_namespace(&found.object.namespace);
+            found.finding.message = target.apply(&found.finding.message);
+        }
+
+        for note in &mut self.unread {
+            *note = target.apply(note);
+        }
+    }
+
     /// The call that a finding reports as an undeclared lock.
     pub(crate) fn site_of(&self, found: &LocatedFinding) -> Option<&LockSite> {
         let wanted = (&found.place, &found.finding.about);

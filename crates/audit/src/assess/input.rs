@@ -104,7 +104,13 @@ impl AuditInput {
     pub fn scaffold(self, options: &AuditOptions) -> String {
         let inventory = self.inventory.clone();
         let result = self.evaluate(options);
-        scaffold::manifests(&result.unclassified, &inventory, &[], "")
+        scaffold::manifests(
+            &result.unclassified,
+            &inventory,
+            &[],
+            "",
+            &result.init_input,
+        )
     }
 
     /// Evaluates the objects, without the steps of [`finish`].

@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     baseline::{Baseline, BaselineEntry, Environments, finding_key, subject},
-    init_command::finding_with_command,
+    init_command::{InitInput, finding_with_command},
     inventory::{DetectedLock, Inventory, scaffold},
     migrations::source_entries,
 };
@@ -43,6 +43,8 @@ pub(crate) struct Environment {
     /// The overlay, chart or hidden directory. `None` for the manifests that belong to none.
     pub(crate) name: Option<Arc<str>>,
     pub(crate) items: Vec<AuditItem>,
+    /// True for an overlay or a chart.
+    pub(crate) is_rendered: bool,
 }
 
 /// The contents of a project's files.
@@ -56,6 +58,8 @@ pub struct Project {
     pub(crate) files: FileSummary,
     /// The suppressions in the manifests, as written and as rendered.
     pub(crate) suppressions: Vec<Annotation>,
+    /// What the suggested `init` reads.
+    pub init_input: InitInput,
 }
 
 impl Project {
@@ -93,6 +97,7 @@ impl Project {
         };
         result.source = self.source;
         result.files = self.files;
+        result.init_input = self.init_input;
 
         let as_written = |found: &LocatedFinding| {
             BaselineEntry::for_object(origins.of(&found.object, &found.place), found)
@@ -167,7 +172,13 @@ impl Project {
 
         let sites = std::mem::take(&mut self.source).sites;
         let result = self.evaluate(options);
-        scaffold::manifests(&result.unclassified, &inventory, &sites, namespace)
+        scaffold::manifests(
+            &result.unclassified,
+            &inventory,
+            &sites,
+            namespace,
+            &result.init_input,
+        )
     }
 }
 

@@ -56,7 +56,7 @@ pub(super) fn record_findings(
 
         if let Some(expired) = expired {
             let message = format!(
-                "the suppression of {} expired on {} ({}): fix the finding, or renew the suppression if its \
+                "the suppression of {} expired on {} ({:?}): fix the finding, or renew the suppression if its \
                  reason still applies",
                 expired.rule.id, expired.until, expired.reason
             );

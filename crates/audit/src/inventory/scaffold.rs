@@ -24,8 +24,9 @@ use super::{
     detected_lock::{DetectedLock, LockMechanism, elects},
     singleton::Single,
     undeclared::UndeclaredLock,
+    workload::Workload,
 };
-use crate::init_command::for_workload;
+use crate::init_command::{self, InitInput};
 
 /// Renders one YAML document per distinct detected lock, and points to `fencedlock init` for each election whose
 /// workload is in `inventory`. Also declares the `sites` in source code, in `site_namespace`.
@@ -34,6 +35,7 @@ pub(crate) fn manifests(
     inventory: &Inventory,
     sites: &[LockSite],
     site_namespace: &str,
+    input: &InitInput,
 ) -> String {
     let workers = inventory.workers();
     let locks = UndeclaredLock::all(detected, sites);
@@ -90,17 +92,17 @@ pub(crate) fn manifests(
             lock,
             &name,
             namespace,
-            lease,
             &other_candidates(lock, others),
             sites,
         );
+        let _ = write_coordinator(&mut text, lock, &name, namespace, lease, input);
 
         if matches!(
             lock.form,
             LockMechanism::Election { .. } | LockMechanism::Lease { .. }
         ) {
-            let controller = workers.candidate(lock).map(|workload| &workload.id);
-            text.push_str(&how_to_fence_controller(controller));
+            let controller = workers.candidate(lock);
+            text.push_str(&how_to_fence_controller(controller, input));
         }
     }
 
@@ -113,13 +115,11 @@ pub(crate) fn manifests(
 }
 
 /// A comment with the command that generates a controller's boundary, if `fencedlock init` accepts its kind.
-fn how_to_fence_controller(workload: Option<&ObjectId>) -> String {
-    const KINDS: [&str; 5] = ["CronJob", "Job", "Deployment", "StatefulSet", "DaemonSet"];
-
-    match workload.filter(|id| KINDS.contains(&&*id.kind)) {
-        Some(id) => format!(
+fn how_to_fence_controller(workload: Option<&Workload>, input: &InitInput) -> String {
+    match workload.filter(|workload| init_command::accepts(workload.reported_id())) {
+        Some(workload) => format!(
             "# To add a boundary that fences all API writes of this controller, run: {}\n",
-            printable(&for_workload(id))
+            printable(&input.for_workload(&workload.id, &workload.place))
         ),
         None => "# To fence a controller, use a WriteBoundary of type ServiceAccount: see the manual's page on \
                  controllers.\n"
@@ -377,7 +377,6 @@ fn write_lock(
     lock: &DetectedLock,
     name: &str,
     namespace: &str,
-    lease: Option<&str>,
     others: &BTreeMap<&ObjectId, &str>,
     sites: &[&LockSite],
 ) -> fmt::Result {
@@ -416,9 +415,7 @@ fn write_lock(
     let annotation = is_workload.then_some((Declarations::ANNOTATION, &*workload));
     let references = references(sites);
     let sources = (!sites.is_empty()).then_some((SiteDeclaration::ANNOTATION, &*references));
-    LockHead::undecided(name, namespace, annotation).write(text, sources)?;
-
-    write_coordinator(text, lock, name, namespace, lease)
+    LockHead::undecided(name, namespace, annotation).write(text, sources)
 }
 
 /// Writes `spec.coordinator`: the Lease if it is known, or else what the lock's mechanism suggests.
@@ -428,9 +425,8 @@ fn write_coordinator(
     name: &str,
     namespace: &str,
     lease: Option<&str>,
+    input: &InitInput,
 ) -> fmt::Result {
-    let object = &lock.object;
-
     match (lease, &lock.form) {
         (Some(lease), _) => text.write_str(&lease_coordinator(lease)),
         (None, LockMechanism::Single(single @ Single::ReadWriteOncePod)) => {
@@ -438,9 +434,8 @@ fn write_coordinator(
         }
         (None, LockMechanism::Single(_)) => write!(
             text,
-            "  # fencedlock run acquires this Lease. To add its patch, RBAC and boundary, run: \
-                 fencedlock init {}\n{}",
-            printable(&format!("{}/{}", object.kind, object.name)),
+            "  # fencedlock run acquires this Lease. To add its patch, RBAC and boundary, run: {}\n{}",
+            printable(&input.for_workload(&lock.object, &lock.place)),
             lease_coordinator(name)
         ),
         (
@@ -460,8 +455,17 @@ fn write_coordinator(
         ),
         (None, _) => writeln!(
             text,
-            "  coordinator:\n    lease:\n      # The name is not in the manifest. Find it with: kubectl \
+            "  coordinator:\n    lease:\n      # The name is not in the manifest. Find it with: {} \
                  get leases -n {}\n      name: \"\"",
+            printable(
+                &lock
+                    .place
+                    .context
+                    .as_deref()
+                    .cloned()
+                    .unwrap_or_default()
+                    .kubectl()
+            ),
             printable(namespace)
         ),
     }

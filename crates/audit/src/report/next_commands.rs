@@ -1,13 +1,12 @@
 //! Chooses the commands with which the text report ends.
 
 use fencedlock_catalog::findings::{Severity, catalogue, object::LocatedFinding};
-use fencedlock_core::util::text::shell_quoted;
 use fencedlock_source::{Fenceable, GuardedDatabase};
 
 use super::{counts::unexcused, undeclared::Listed, unread};
 use crate::{
     assess::assessment::Assessment,
-    init_command::init_command,
+    init_command::{self, InitInput},
     inventory::{LockMechanism, is_undeclared},
     next_step,
 };
@@ -63,7 +62,7 @@ pub(super) fn choose(
                 "stall a worker, and see whether its data survives; any language or store",
             )
         }),
-        open.find_map(|listed| Some((init(listed)?, purpose_of_init(listed)))),
+        open.find_map(|listed| Some((init(listed, &result.init_input)?, purpose_of_init(listed)))),
         has_open.then(|| {
             (
                 format!("{audit} --scaffold"),
@@ -146,7 +145,14 @@ fn can_be_drilled(listed: &Listed<'_>) -> bool {
 
 /// A fence can harm a worker that is safe without one, and does less than a conditional update on a lock's row.
 fn purpose_of_init(listed: &Listed<'_>) -> &'static str {
-    if listed.lock.sites.iter().any(|site| site.api.is_row()) {
+    if listed
+        .lock
+        .detected
+        .first()
+        .is_some_and(|found| &*found.place.file == "-")
+    {
+        "with the same standard input, fence the first lock that init supports"
+    } else if listed.lock.sites.iter().any(|site| site.api.is_row()) {
         "if the drill fails and no conditional update fits, fence the first lock that init supports"
     } else if can_be_drilled(listed) {
         "if the drill fails, fence the first lock that init supports"
@@ -163,50 +169,32 @@ fn init(
         controller,
         ..
     }: &Listed<'_>,
+    input: &InitInput,
 ) -> Option<String> {
     if !matches!(fenceable, Fenceable::Yes(_) | Fenceable::ByApiServer) || controller.is_some() {
         return None;
     }
 
-    let workload = lock.detected.first().map(|found| &found.object);
-    if let Some(command) = lock
-        .sites
-        .iter()
-        .find_map(|site| init_command(site, workload))
-    {
+    let workload = lock
+        .detected
+        .first()
+        .map(|found| (&found.object, &found.place));
+    let mut sites = lock.sites.iter();
+    if let Some(command) = sites.find_map(|site| input.for_site(site, workload)) {
         return Some(command);
     }
 
     let found = lock.detected.first()?;
-    let is_supported = ["CronJob", "Job", "Deployment", "StatefulSet", "DaemonSet"]
-        .contains(&&*found.object.kind)
+    let is_supported = init_command::accepts(&found.object)
         && matches!(
             found.form,
             LockMechanism::Election { .. } | LockMechanism::Single(_)
         );
 
-    let workload = format!(
-        "{}/{}",
-        found.object.kind.to_ascii_lowercase(),
-        found.object.name
-    );
-    let context = found
-        .place
-        .context
-        .as_ref()
-        .map(|context| format!(" --context {}", shell_quoted(context)));
-
-    is_supported.then(|| {
-        format!(
-            "fencedlock init {} -n {}{}{}",
-            shell_quoted(&workload),
-            shell_quoted(&found.object.namespace),
-            context.unwrap_or_default(),
-            if *fenceable == Fenceable::Yes(GuardedDatabase::MySql) {
-                " --database-type MySQL"
-            } else {
-                ""
-            }
-        )
-    })
+    let database = if *fenceable == Fenceable::Yes(GuardedDatabase::MySql) {
+        " --database-type MySQL"
+    } else {
+        ""
+    };
+    is_supported.then(|| input.for_workload(&found.object, &found.place) + database)
 }

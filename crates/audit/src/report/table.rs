@@ -320,14 +320,17 @@ impl TextReport<'_> {
             !terminal.verbose && undeclared::is_about_default_timings(found, result)
         });
 
+        let groups = undeclared::group(&own, &result.init_input, terminal.verbose);
+        let (shown, hidden) = groups.split_at(groups.len().min(extent.rows));
+
         let mut lines = Vec::new();
-        if !own.is_empty() {
-            let shown = &own[..own.len().min(extent.rows)];
+        if !shown.is_empty() {
             lines.push(undeclared::table(shown, terminal.verbose, terminal.width));
         }
 
-        if own.len() > extent.rows {
-            lines.push(format!("--verbose lists {} more", own.len() - extent.rows));
+        if !hidden.is_empty() {
+            let count: usize = hidden.iter().map(Vec::len).sum();
+            lines.push(format!("--verbose lists {count} more"));
         }
         lines.extend(undeclared::not_needed(harmless.len()));
         lines.extend(undeclared::controllers(&foreign, timings.count()));

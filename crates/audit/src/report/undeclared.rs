@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    path::Path,
     time::Duration,
 };
 
@@ -24,7 +25,9 @@ use super::{
 };
 use crate::{
     assess::assessment::Assessment,
+    init_command::InitInput,
     inventory::{UndeclaredLock, is_undeclared},
+    manifests::KUSTOMIZATION_FILES,
 };
 
 /// An undeclared lock in the report.
@@ -166,11 +169,52 @@ fn short(duration: Duration) -> String {
     format!("{}{unit}", milliseconds / size)
 }
 
-/// The table of `locks`. `width` is the width of the terminal.
-pub(super) fn table(locks: &[&Listed<'_>], verbose: bool, width: Option<usize>) -> String {
-    let used_by = if locks
+/// The locks in one row of the table. There is at least one.
+pub(super) type Group<'a> = Vec<&'a Listed<'a>>;
+
+/// Groups the locks that one template generates, if their rows differ only in names. `verbose` keeps each apart.
+pub(super) fn group<'a>(
+    locks: &[&'a Listed<'a>],
+    input: &InitInput,
+    verbose: bool,
+) -> Vec<Group<'a>> {
+    let mut groups: Vec<Group<'a>> = Vec::new();
+    let mut indices = HashMap::new();
+
+    for listed in locks {
+        let template = template(&listed.lock, input).filter(|_| !verbose);
+        let index = template.map_or(groups.len(), |place| {
+            *indices
+                .entry((place, description(listed)))
+                .or_insert(groups.len())
+        });
+
+        match groups.get_mut(index) {
+            Some(group) => group.push(listed),
+            None => groups.push(vec![listed]),
+        }
+    }
+    groups
+}
+
+/// The line of a chart's template or a kustomization's base from which all workloads of a lock are rendered.
+fn template<'a>(lock: &UndeclaredLock<'a>, input: &InitInput) -> Option<&'a SourceLocation> {
+    let first = lock.detected.first().filter(|_| lock.sites.is_empty())?;
+
+    // These files stand in for every template that is unknown, such as those of a packaged chart.
+    let mut stand_ins = KUSTOMIZATION_FILES.into_iter().chain(["Chart.yaml"]);
+    let is_unknown = stand_ins.any(|name| Path::new(&*first.place.file).ends_with(name));
+
+    let has_one_place = lock.detected.iter().all(|own| own.place == first.place);
+    (has_one_place && !is_unknown && input.is_rendered(&first.object, &first.place))
+        .then_some(&first.place)
+}
+
+/// The table of `groups`. `width` is the width of the terminal.
+pub(super) fn table(groups: &[Group<'_>], verbose: bool, width: Option<usize>) -> String {
+    let used_by = if groups
         .iter()
-        .any(|listed| is_known_by_workload(&listed.lock))
+        .any(|group| group.len() > 1 || is_known_by_workload(&group[0].lock))
     {
         Column::required("USED BY")
     } else {
@@ -186,7 +230,10 @@ pub(super) fn table(locks: &[&Listed<'_>], verbose: bool, width: Option<usize>) 
         Column::required("AT"),
     ];
 
-    let rows: Vec<_> = locks.iter().flat_map(|lock| rows(lock, verbose)).collect();
+    let rows: Vec<_> = groups
+        .iter()
+        .flat_map(|group| rows(group[0], group.len() - 1, verbose))
+        .collect();
 
     columns::render(&columns, &rows, width)
 }
@@ -198,16 +245,10 @@ fn is_known_by_workload(lock: &UndeclaredLock<'_>) -> bool {
         .any(|found| found.place.line == 0 || lock.name().is_none())
 }
 
-/// One row for a lock and, with `verbose`, one for each of its other sites and workloads.
-fn rows(
-    Listed {
-        lock,
-        excuse,
-        fenceable,
-        ..
-    }: &Listed<'_>,
-    verbose: bool,
-) -> Vec<Vec<String>> {
+/// One row for a lock and, with `verbose`, one for each of its other sites and workloads. `others` is the number
+/// of further locks that the row stands for.
+fn rows(listed: &Listed<'_>, others: usize, verbose: bool) -> Vec<Vec<String>> {
+    let lock = &listed.lock;
     let mut uses: Vec<_> = lock
         .sites
         .iter()
@@ -230,22 +271,16 @@ fn rows(
         .first()
         .filter(|_| lock.detected.is_empty())
         .map(|site| site.title().to_owned());
-    let name = in_source.or_else(|| lock.name());
+    let name = in_source.or_else(|| Some(with_others(&lock.name()?, others)));
     let name = name.unwrap_or_else(|| if lock.store().is_some() { "?" } else { "-" }.to_owned());
 
-    let answer: Vec<_> = [fenceable.answer()]
-        .into_iter()
-        .chain(fenceable.detail())
-        .collect();
-    let kind = if lock.store().is_some() {
-        lock.kind()
-    } else {
-        "singleton".to_owned()
-    };
-
-    let mut head = [name, kind, risk_cell(lock, *excuse), answer.join(": ")];
+    let [kind, risk, answer] = description(listed);
+    let mut head = [name, kind, risk, answer];
     if !verbose {
-        let workload = lock.detected.first().map(|found| found.object.to_string());
+        let workload = lock
+            .detected
+            .first()
+            .map(|found| with_others(&found.object.to_string(), others));
         let at = with_others(&uses[0].1, uses.len() - 1);
         uses = vec![(workload.unwrap_or_else(|| uses[0].0.clone()), at)];
     }
@@ -258,6 +293,28 @@ fn rows(
                 .collect()
         })
         .collect()
+}
+
+/// The cells TYPE, RISK and FENCEABLE.
+fn description(
+    Listed {
+        lock,
+        excuse,
+        fenceable,
+        ..
+    }: &Listed<'_>,
+) -> [String; 3] {
+    let answer: Vec<_> = [fenceable.answer()]
+        .into_iter()
+        .chain(fenceable.detail())
+        .collect();
+    let kind = if lock.store().is_some() {
+        lock.kind()
+    } else {
+        "singleton".to_owned()
+    };
+
+    [kind, risk_cell(lock, *excuse), answer.join(": ")]
 }
 
 /// Formats a place as `file:line`. Empty if it has no line, as in a cluster.

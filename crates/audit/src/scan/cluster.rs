@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use fencedlock_catalog::findings::object::SourceLocation;
 use fencedlock_client::apiserver;
+use fencedlock_core::util::command_target::CommandTarget;
 use fencedlock_core::{
     api::{FencedLock, WriteBoundary},
     epoch::pod::workload,
@@ -64,14 +65,14 @@ pub struct ClusterReader {
 }
 
 impl ClusterReader {
-    /// Creates a reader and checks that its namespace exists. `context` is the kubeconfig context.
+    /// Creates a reader and checks that its namespace exists. `target` is the client's, for the suggested commands.
     pub async fn open(
         client: Client,
         namespace: Option<String>,
-        context: Option<String>,
+        target: CommandTarget,
     ) -> Result<Self, ScanError> {
         let place = SourceLocation {
-            context: context.map(Into::into),
+            context: Some(target.into()),
             ..SourceLocation::default()
         };
         let reader = Self {
@@ -119,12 +120,16 @@ impl ClusterReader {
         &self.client
     }
 
+    /// The cluster and the namespace on which the suggested commands act.
+    pub fn target(&self) -> CommandTarget {
+        self.place.context.as_deref().cloned().unwrap_or_default()
+    }
+
     /// Describes the context and namespace for display.
     pub fn describe(&self) -> String {
         let context = self
-            .place
+            .target()
             .context
-            .as_ref()
             .map_or_else(String::new, |context| format!("context {context}, "));
         context
             + &self.namespace.as_ref().map_or_else(

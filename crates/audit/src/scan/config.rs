@@ -104,6 +104,11 @@ impl AuditConfig {
         })
     }
 
+    /// The namespace of objects that specify none, unless the command line names one.
+    pub fn default_namespace(&self) -> &str {
+        self.namespace.as_deref().unwrap_or("default")
+    }
+
     /// Describes the first invalid field.
     fn problem(&self) -> Option<String> {
         let unknown = self

@@ -61,10 +61,22 @@ impl Destination {
     }
 }
 
+/// A copy of an object, in `namespace` unless it specifies one.
+fn with_namespace(value: &Value, namespace: &Arc<str>) -> Value {
+    let mut copy = value.clone();
+    if let Some(metadata) = copy.get_mut("metadata").and_then(Value::as_object_mut) {
+        let id = read::object_id(value, namespace);
+        metadata.insert("namespace".to_owned(), (*id.namespace).into());
+    }
+    copy
+}
+
 /// The data that the audit keeps from some documents.
 #[derive(Debug, Default)]
 pub(crate) struct Extracted {
     pub items: Vec<AuditItem>,
+    /// The whole objects, if the reader keeps them.
+    pub(super) objects: Option<Vec<Value>>,
     pub(super) site_declarations: Vec<SiteDeclaration>,
     pub(super) destinations: Vec<Destination>,
     /// The directories that objects deploy, which may be in another repository.
@@ -161,6 +173,9 @@ impl Extracted {
     ) {
         self.has_objects |= value.get("apiVersion").is_some() && value.get("kind").is_some();
         self.add_deployment(value, place);
+        if let Some(objects) = &mut self.objects {
+            objects.push(with_namespace(value, namespace));
+        }
 
         // An object inherits annotations from its owner, which has the findings.
         if value["metadata"]["ownerReferences"].get(0).is_none() {

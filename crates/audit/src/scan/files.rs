@@ -25,6 +25,7 @@ use crate::{
         read::AuditItem,
         unused_suppressions::Annotation,
     },
+    init_command::InitInput,
     manifests,
     manifests::{Chunk, ChunkContent, Exclude, KUSTOMIZATION_FILES, Selection, chunk::FileOrigin},
 };
@@ -48,14 +49,14 @@ struct WrittenFile {
 
 /// The results of the traversal.
 #[derive(Default)]
-struct Gathered {
+pub(super) struct Gathered {
     files: Vec<WrittenFile>,
     manifest_files: HashSet<Arc<str>>,
     scans: Vec<FileScan>,
     dependencies: Vec<DependencyFile>,
     site_declarations: Vec<SiteDeclaration>,
     suppressions: Vec<Annotation>,
-    discovered: Discovered,
+    pub(super) discovered: Discovered,
     summary: FileSummary,
 }
 
@@ -85,6 +86,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
         options.exclude,
         &namespace,
         &options.render,
+        false,
     )?;
 
     for environment in &mut rendered {
@@ -133,7 +135,7 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
 }
 
 /// Traverses the paths, and extracts the contents of each file as it is written.
-fn gather(
+pub(super) fn gather(
     paths: &[String],
     options: &ReadOptions<'_>,
     namespace: &Arc<str>,
@@ -262,7 +264,11 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
             .find(|environment| environment.name == name)
         {
             Some(environment) => environment.items.extend(items),
-            None => project.environments.push(Environment { name, items }),
+            None => project.environments.push(Environment {
+                name,
+                items,
+                is_rendered: false,
+            }),
         }
     }
 
@@ -271,10 +277,12 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
                        }| Environment {
         name: Some(name),
         items: extracted.items,
+        is_rendered: true,
     };
     project
         .environments
         .extend(rendered.into_iter().map(environment));
+    project.init_input = InitInput::of(&project.environments);
 
     project
 }

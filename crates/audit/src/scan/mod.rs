@@ -11,6 +11,7 @@ mod error;
 pub mod files;
 #[cfg(feature = "cluster")]
 pub mod installation;
+pub mod objects;
 #[cfg(feature = "cluster")]
 pub(crate) mod orphans;
 mod other_files;

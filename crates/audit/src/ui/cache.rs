@@ -265,6 +265,7 @@ impl ClusterCache {
 
         let mut assessment = input.evaluate(&options);
         state.complete(&mut assessment, now);
+        assessment.direct_commands_to(&self.reader.target());
         assessment
     }
 

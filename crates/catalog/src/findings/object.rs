@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use fencedlock_core::util::command_target::CommandTarget;
 use serde_json::{Map, Value};
 
 use super::AuditFinding;
@@ -13,8 +14,8 @@ pub struct SourceLocation {
     pub file: Arc<str>,
     /// The line, counted from 1; 0 for an object of a cluster.
     pub line: u32,
-    /// The kubeconfig context, if the object was read from a cluster through a kubeconfig.
-    pub context: Option<Arc<str>>,
+    /// The kubeconfig and its context, if a command has read the object from a cluster.
+    pub context: Option<Arc<CommandTarget>>,
 }
 
 /// An object's kind, namespace and name.

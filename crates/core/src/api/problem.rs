@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::reason::Reason;
+use crate::util::command_target::CommandTarget;
 use crate::util::{schemas::TimeSchema, text::printable};
 
 /// Something that needs attention.
@@ -46,6 +47,17 @@ impl Problem {
     /// The reason. `None` for a limit, and for a reason that this version does not have.
     pub fn reason(&self) -> Option<Reason> {
         Reason::named(&self.reason)
+    }
+
+    /// Makes the commands in the message and the fix act on `target`.
+    pub fn direct_to(&mut self, target: &CommandTarget) {
+        let of_fix = self
+            .fix
+            .iter_mut()
+            .flat_map(|fix| [&mut fix.command, &mut fix.caution]);
+        for text in of_fix.flatten().chain([&mut self.message]) {
+            *text = target.apply(text);
+        }
     }
 
     /// Sets the fix.

@@ -1,5 +1,6 @@
 //! Small helpers that know nothing about locks.
 
+pub mod command_target;
 #[cfg(feature = "digest")]
 pub mod digest;
 pub mod schemas;

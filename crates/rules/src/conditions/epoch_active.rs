@@ -201,7 +201,7 @@ fn names_waiting(facts: &OwnerFacts<'_>) -> String {
 /// The condition for a lock whose owner's term was revoked.
 pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> EpochActive {
     let summary = format!(
-        "the term of {:?} is revoked ({})",
+        "the term of {:?} is revoked ({:?})",
         shorten(revoked.holder.as_str(), 80),
         shorten(&revoked.reason, MAX_CAUSE)
     );

@@ -11,7 +11,13 @@ use crate::{
 };
 
 fn manifests(detected: &[DetectedLock]) -> String {
-    scaffold::manifests(detected, &Inventory::default(), &[], "")
+    scaffold::manifests(
+        detected,
+        &Inventory::default(),
+        &[],
+        "",
+        &crate::init_command::InitInput::default(),
+    )
 }
 
 fn rules(container: &Value, more: &[Value]) -> Vec<&'static str> {

@@ -61,7 +61,7 @@ pub(crate) fn render(
         .as_deref()
         .map_or_else(|| namespace.clone(), Arc::from);
     let place = location(&settings.path.join("Chart.yaml"), 1);
-    let mut extracted = Extracted::default();
+    let mut extracted = context.extracted();
 
     let outcome = match Chart::read(&settings.path, &context.repository) {
         Ok(chart) if chart.is_library() => return None,

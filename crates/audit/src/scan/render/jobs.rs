@@ -130,6 +130,7 @@ pub(in crate::scan) fn all(
     exclude: &Exclude,
     namespace: &Arc<str>,
     options: &RenderOptions<'_>,
+    keeps_objects: bool,
 ) -> Result<Vec<Rendered>, ScanError> {
     let tool =
         |names, missing| Tool::find(names, options.timeout.ok_or(NoTool::Disabled)?).ok_or(missing);
@@ -145,6 +146,7 @@ pub(in crate::scan) fn all(
         exclude,
         helm: tool(&["helm"][..], NoTool::HelmMissing),
         kustomize: tool(&["kustomize", "kubectl"], NoTool::KustomizeMissing),
+        keeps_objects,
     };
     let destinations = |directory: &Path| {
         let at = |destination: &&Destination| {

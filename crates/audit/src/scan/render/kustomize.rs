@@ -47,7 +47,7 @@ pub(crate) fn render(
         context: None,
     };
     let (members, within_limits) = members(&kustomization.resources, context);
-    let mut extracted = Extracted::default();
+    let mut extracted = context.extracted();
 
     let output = within_limits.and_then(|()| build(directory, kustomization, context));
     let built = output.is_ok().then_some(UnreadKind::Kustomization);

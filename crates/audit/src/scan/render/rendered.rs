@@ -29,6 +29,17 @@ pub(crate) struct RenderContext<'a> {
     /// Each tool, or the reason why it is not used.
     pub(super) helm: Result<Tool, NoTool>,
     pub(super) kustomize: Result<Tool, NoTool>,
+    pub(super) keeps_objects: bool,
+}
+
+impl RenderContext<'_> {
+    /// An empty result of a rendering.
+    pub(super) fn extracted(&self) -> Extracted {
+        Extracted {
+            objects: self.keeps_objects.then(Vec::new),
+            ..Extracted::default()
+        }
+    }
 }
 
 /// The name of a directory in findings.
