@@ -465,7 +465,8 @@ mod extended {
             "{page}"
         );
         assert!(
-            page.contains(&format!(" -n {} --context staging</code>", lab.namespace)),
+            page.contains(&format!(" -n {} --kubeconfig ", lab.namespace))
+                && page.contains(" --context staging</code>"),
             "{page}"
         );
         let mut audit = Command::new(env!("CARGO_BIN_EXE_fencedlock"));

@@ -434,7 +434,7 @@ fn cluster_scaffold_names_the_workload_of_a_lease() {
 
     assert_eq!(parse(&scaffold).len(), 1, "{scaffold}");
     assert!(
-        scaffold.contains("fencedlock init deployment/manager --namespace shop\n"),
+        scaffold.contains("fencedlock init deployment/manager -n shop\n"),
         "{scaffold}"
     );
 }
