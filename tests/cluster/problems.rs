@@ -243,7 +243,8 @@ mod extended {
             lab.namespace
         );
         assert_eq!(shell.run_for_output(&lock_ref), "pey");
-        shell.run(&script[script.find("kubectl replace --force").expect(&script)..]);
+        let (before, _) = script.split_once(" replace --force").expect(&script);
+        shell.run(&script[before.rfind("kubectl ").unwrap()..]);
         let worker = db.session(&db.writer).await;
         for table in ["payslips", "sums"] {
             eventually("a guard", async || {
