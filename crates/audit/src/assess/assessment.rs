@@ -127,7 +127,15 @@ impl Assessment {
             found.finding.message = target.apply(&found.finding.message);
         }
 
-        for note in &mut self.unread {
+        for lock in &mut self.discovered {
+            let target = target.in_namespace(&lock.id.namespace);
+            for problem in &mut lock.problems {
+                problem.direct_to(&target);
+            }
+        }
+
+        let notes = [&mut self.unread, &mut self.doubts, &mut self.skipped_checks];
+        for note in notes.into_iter().flatten() {
             *note = target.apply(note);
         }
     }
