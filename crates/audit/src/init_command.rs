@@ -9,10 +9,7 @@ use fencedlock_catalog::findings::{
 use fencedlock_core::util::text::shell_quoted;
 use fencedlock_source::{DRILL_FIRST_ADVICE, Fenceable, LockSite};
 
-use crate::{
-    assess::{project::Environment, read::AuditItem},
-    next_step::{cluster_options, path},
-};
+use crate::arguments::{cluster_options, path};
 
 /// The kinds of workloads that `init` accepts.
 const KINDS: [&str; 5] = ["CronJob", "Job", "Deployment", "StatefulSet", "DaemonSet"];
@@ -48,25 +45,21 @@ pub(crate) fn accepts(workload: &ObjectId) -> bool {
 }
 
 impl InitInput {
-    pub(crate) fn of(environments: &[Environment]) -> Self {
-        let mut input = Self::default();
-        for environment in environments {
-            let facts = environment
-                .items
-                .iter()
-                .filter(|item| matches!(item, AuditItem::Fact(_)));
-
-            for (id, place) in facts.filter_map(AuditItem::identity) {
-                let key = (id.kind.clone(), id.name.clone());
-                input.definitions.entry(key).or_default().push(Definition {
-                    namespace: id.namespace.clone(),
-                    place: place.clone(),
-                    environment: environment.name.clone(),
-                    is_rendered: environment.is_rendered,
-                });
-            }
-        }
-        input
+    /// Records where a workload is defined. `environment` names its chart, overlay or hidden directory.
+    pub(crate) fn add(
+        &mut self,
+        id: &ObjectId,
+        place: &SourceLocation,
+        environment: Option<Arc<str>>,
+        is_rendered: bool,
+    ) {
+        let key = (id.kind.clone(), id.name.clone());
+        self.definitions.entry(key).or_default().push(Definition {
+            namespace: id.namespace.clone(),
+            place: place.clone(),
+            environment,
+            is_rendered,
+        });
     }
 
     /// The definition of a workload at a place, and whether another one has the same kind and name.

@@ -7,6 +7,7 @@
 // Some items serve only the live page and the audit of a cluster.
 #![cfg_attr(not(feature = "cluster"), allow(dead_code, unused_imports))]
 
+pub mod arguments;
 pub mod assess;
 pub mod baseline;
 mod encoding;

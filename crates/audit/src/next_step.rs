@@ -11,13 +11,14 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::{
     api::Reason,
-    util::{
-        command_target::Program,
-        text::{printable, shell_quoted},
-    },
+    util::text::{printable, shell_quoted},
 };
 
-use super::{inventory::is_undeclared, manifests::KUSTOMIZATION_FILES};
+use super::{
+    arguments::{cluster_options, path},
+    inventory::is_undeclared,
+    manifests::KUSTOMIZATION_FILES,
+};
 
 /// Returns the suggested command for a finding. `reason` is the verdict's reason if the finding concerns a
 /// lock.
@@ -91,14 +92,6 @@ fn lock_command(command: &str, lock: &ObjectId, place: &SourceLocation) -> Strin
     )
 }
 
-/// The options that select the cluster of an object, each after a space. Empty for a manifest.
-pub(crate) fn cluster_options(place: &SourceLocation) -> String {
-    place
-        .context
-        .as_ref()
-        .map_or_default(|target| target.options(Program::Fencedlock))
-}
-
 /// The path at which the audit finds the objects of a file again. Only a whole chart or kustomization can be rendered.
 fn audited_path(file: &str) -> String {
     let file = Path::new(file);
@@ -119,15 +112,6 @@ fn audited_path(file: &str) -> String {
 /// Returns the command that explains the finding's rule and shows a correct manifest.
 fn explain_command(located: &LocatedFinding) -> String {
     format!("fencedlock audit --explain {}", located.finding.rule.id)
-}
-
-/// Quotes a file path so that it cannot be mistaken for an option. `-` is standard input.
-pub fn path(file: &str) -> String {
-    shell_quoted(&if file != "-" && file.starts_with('-') {
-        format!("./{file}")
-    } else {
-        file.to_owned()
-    })
 }
 
 #[cfg(test)]

@@ -7,11 +7,11 @@ use std::{
 };
 
 use fencedlock_audit::{
+    arguments::path,
     assess::{lookup::AuditOptions, project::Project},
     baseline::Baseline,
     init_command::MAX_PATHS,
     labels::DEFAULT_TEAM_LABEL,
-    next_step::path,
     report::{AuditReport, TerminalStyle},
     scan::{
         baseline_file,

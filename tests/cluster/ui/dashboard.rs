@@ -114,7 +114,7 @@ mod extended {
             "Unclassified locks 2",
             "Give each a class",
             "CronJob/report has a lock",
-            &format!("patch fencedlock {}", entries[1]),
+            &format!(" --context envtest patch fencedlock {}", entries[1]),
         ]);
         browser.screenshot("unclassified");
 

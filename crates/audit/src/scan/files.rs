@@ -282,7 +282,7 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
     project
         .environments
         .extend(rendered.into_iter().map(environment));
-    project.init_input = InitInput::of(&project.environments);
+    project.init_input = init_input(&project.environments);
 
     project
 }
@@ -312,4 +312,20 @@ fn hidden_directory(file: &str) -> Arc<str> {
             .find(is_hidden)
             .unwrap_or_else(|| Path::new(file)),
     )
+}
+
+/// Records where each workload is defined, for the `init` that the report suggests.
+fn init_input(environments: &[Environment]) -> InitInput {
+    let mut input = InitInput::default();
+    for environment in environments {
+        let facts = environment
+            .items
+            .iter()
+            .filter(|item| matches!(item, AuditItem::Fact(_)));
+
+        for (id, place) in facts.filter_map(AuditItem::identity) {
+            input.add(id, place, environment.name.clone(), environment.is_rendered);
+        }
+    }
+    input
 }
