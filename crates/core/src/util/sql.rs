@@ -47,7 +47,10 @@ fn render_code(template: &str, values: &Values<'_>) -> String {
     let mut sql = String::with_capacity(template.len());
     let mut rest = template;
 
-    while let Some(first) = rest.chars().next() {
+    while let Some(start) = rest.bytes().position(may_start_special_text) {
+        sql.push_str(&rest[..start]);
+        rest = &rest[start..];
+
         let consumed = if let Some((placeholder, value)) = leading_placeholder(rest, values) {
             sql.push_str(value);
             placeholder.len()
@@ -68,13 +71,18 @@ fn render_code(template: &str, values: &Values<'_>) -> String {
             sql.push_str(quoted);
             quoted.len()
         } else {
-            sql.push(first);
-            first.len_utf8()
+            sql.push_str(&rest[..1]);
+            1
         };
         rest = &rest[consumed..];
     }
 
-    sql
+    sql + rest
+}
+
+/// Whether a placeholder, a comment or a quote can begin with this byte.
+const fn may_start_special_text(byte: u8) -> bool {
+    matches!(byte, b'@' | b'-' | b'/' | b'$' | b'\'' | b'"')
 }
 
 fn render_comment(comment: &str, values: &Values<'_>) -> String {

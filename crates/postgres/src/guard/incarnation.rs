@@ -36,21 +36,25 @@ const EPOCH: &str = "(select case when to_regclass(@keys_name@) is not null and 
     else coalesce(pg_sequence_last_value(@epoch@), 0) end \
     from (select coalesce(pg_sequence_last_value(@epoch@), 0) offset 0) as sequence(earlier))";
 
-/// The placeholders for the guard's functions.
-pub(super) fn placeholders(names: &ObjectNames) -> [(&'static str, String); 5] {
-    [
+/// The placeholders that a template of the guard's functions uses. Each value is itself rendered, so the others are left out.
+pub(super) fn placeholders(template: &str, names: &ObjectNames) -> Vec<(&'static str, String)> {
+    let all = [
         ("@here@", HERE),
         ("@is_same_incarnation@", IS_SAME),
         ("@is_of_this_incarnation@", IS_OF_THIS_INCARNATION),
         ("@last_take@", LAST_TAKE),
         ("@ticket_mask@", TICKET_MASK),
-    ]
-    .map(|(placeholder, sql)| {
-        (
-            placeholder,
-            fill(sql, names, |name| format!("{name}::regclass")),
-        )
-    })
+    ];
+
+    all.into_iter()
+        .filter(|(placeholder, _)| template.contains(placeholder))
+        .map(|(placeholder, sql)| {
+            (
+                placeholder,
+                fill(sql, names, |name| format!("{name}::regclass")),
+            )
+        })
+        .collect()
 }
 
 /// The number of this incarnation. NULL for a guard of an earlier version.

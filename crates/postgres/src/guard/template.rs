@@ -211,7 +211,7 @@ impl GuardTemplate {
             .setting_placeholders()
             .into_iter()
             .chain(self.layout.placeholders())
-            .chain(incarnation::placeholders(names))
+            .chain(incarnation::placeholders(template, names))
             .chain(extra.iter().cloned());
         values.extend(others.map(|(placeholder, value)| (placeholder.to_owned(), value)));
         render(template, &values)
