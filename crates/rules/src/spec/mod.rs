@@ -1,6 +1,7 @@
 //! Checks what users declare, without any evidence from a store. Start with [`schema`].
 
 pub mod acceptance;
+mod field_path;
 mod patterns;
 pub mod placeholders;
 pub mod schema;

@@ -7,6 +7,8 @@ use kube_cel::{CompilationResult, CompiledSchema, SchemaFormat};
 use regex::Regex;
 use serde_json::Value;
 
+use super::field_path::FieldPath;
+
 /// Compiled regexes, keyed by the text of their CEL rule.
 #[derive(Debug, Default)]
 pub(super) struct CompiledPatterns(HashMap<String, Regex>);
@@ -49,16 +51,21 @@ impl CompiledPatterns {
     /// valid.
     pub(super) fn check(
         &self,
-        path: &str,
+        path: FieldPath<'_>,
         schema: &Value,
         value: &Value,
-        refuse: &mut impl FnMut(&str, &str),
+        refuse: &mut impl FnMut(FieldPath<'_>, &str),
     ) {
         match value {
             Value::String(text) => self.check_string(path, schema, text, refuse),
             Value::Array(items) => {
                 for (index, item) in items.iter().enumerate() {
-                    self.check(&format!("{path}[{index}]"), &schema["items"], item, refuse);
+                    self.check(
+                        FieldPath::Item(&path, index),
+                        &schema["items"],
+                        item,
+                        refuse,
+                    );
                 }
             }
             Value::Object(fields) => {
@@ -68,7 +75,7 @@ impl CompiledPatterns {
                         .and_then(|fields| fields.get(name))
                         .or_else(|| schema.get("additionalProperties"));
                     if let Some(child) = child {
-                        self.check(&format!("{path}.{name}"), child, value, refuse);
+                        self.check(FieldPath::Field(&path, name), child, value, refuse);
                     }
                 }
             }
@@ -79,10 +86,10 @@ impl CompiledPatterns {
     /// Calls `refuse` for each pattern of this schema node that `text` does not match.
     fn check_string(
         &self,
-        path: &str,
+        path: FieldPath<'_>,
         schema: &Value,
         text: &str,
-        refuse: &mut impl FnMut(&str, &str),
+        refuse: &mut impl FnMut(FieldPath<'_>, &str),
     ) {
         let rules = schema
             .get("x-kubernetes-validations")

@@ -8,7 +8,7 @@ use std::{collections::HashMap, fmt, sync::LazyLock};
 use fencedlock_core::api::crd;
 use serde_json::{Map, Value};
 
-use crate::spec::patterns::CompiledPatterns;
+use crate::spec::{field_path::FieldPath, patterns::CompiledPatterns};
 
 /// A field that violates the schema.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -90,7 +90,7 @@ pub fn check_spec(kind: &str, spec: Value) -> Vec<FieldError> {
     };
 
     let mut errors = Vec::new();
-    walk("spec", &compiled.spec, &spec, &mut errors);
+    walk(FieldPath::Spec, &compiled.spec, &spec, &mut errors);
     if errors.is_empty() {
         errors = cel_errors(compiled, spec);
     }
@@ -105,15 +105,15 @@ fn cel_errors(compiled: &SpecSchema, mut spec: Value) -> Vec<FieldError> {
     fill_defaults(&compiled.spec, &mut spec);
 
     let mut errors = Vec::new();
-    let mut refuse = |path: &str, message: &str| {
+    let mut refuse = |path: FieldPath<'_>, message: &str| {
         errors.push(FieldError {
-            path: path.to_owned(),
+            path: path.to_string(),
             message: message.to_owned(),
         });
     };
     compiled
         .patterns
-        .check("spec", &compiled.spec, &spec, &mut refuse);
+        .check(FieldPath::Spec, &compiled.spec, &spec, &mut refuse);
 
     if let Err(found) = kube_cel::validate_compiled(&compiled.rules, &spec, None) {
         let error = |error: kube_cel::ValidationError| FieldError {
@@ -160,7 +160,7 @@ fn fill_defaults(schema: &Value, value: &mut Value) {
 }
 
 /// Validates the structure: types, required and unknown fields, enums and bounds.
-fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>) {
+fn walk(path: FieldPath<'_>, schema: &Value, value: &Value, errors: &mut Vec<FieldError>) {
     if errors.len() >= MAX_ERRORS {
         return;
     }
@@ -171,7 +171,7 @@ fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>)
         .unwrap_or("object");
     let mut refuse = |message: String| {
         errors.push(FieldError {
-            path: path.to_owned(),
+            path: path.to_string(),
             message,
         });
     };
@@ -198,7 +198,7 @@ fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>)
 }
 
 fn walk_object(
-    path: &str,
+    path: FieldPath<'_>,
     schema: &Value,
     fields: &Map<String, Value>,
     errors: &mut Vec<FieldError>,
@@ -225,17 +225,17 @@ fn walk_object(
     }
 
     for (name, value) in fields {
-        let path = format!("{path}.{}", fencedlock_core::util::text::shorten(name, 64));
+        let path = FieldPath::Field(&path, name);
         match properties.get(name) {
             // The API server drops a null that stands for an absent field.
             Some(_) if value.is_null() => {}
-            Some(schema) => walk(&path, schema, value, errors),
+            Some(schema) => walk(path, schema, value, errors),
             None => {
                 let suggestion =
                     crate::spec::typos::nearest(name, properties.keys().map(String::as_str))
                         .map_or_default(|suggestion| format!("; did you mean {suggestion}?"));
                 errors.push(FieldError {
-                    path,
+                    path: path.to_string(),
                     message: format!("is not a field of this kind{suggestion}"),
                 });
             }
@@ -243,7 +243,7 @@ fn walk_object(
     }
 }
 
-fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<FieldError>) {
+fn walk_array(path: FieldPath<'_>, schema: &Value, items: &[Value], errors: &mut Vec<FieldError>) {
     let count = items.len() as u64;
     if schema
         .get("maxItems")
@@ -251,7 +251,7 @@ fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<Fiel
         .is_some_and(|max| count > max)
     {
         errors.push(FieldError {
-            path: path.into(),
+            path: path.to_string(),
             message: format!(
                 "has {count} items, at most {} are accepted",
                 schema["maxItems"]
@@ -267,7 +267,7 @@ fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<Fiel
         .is_some_and(|min| count < min)
     {
         errors.push(FieldError {
-            path: path.into(),
+            path: path.to_string(),
             message: "must not be empty".into(),
         });
     }
@@ -286,7 +286,7 @@ fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<Fiel
 
     if let Some(schema) = schema.get("items") {
         for (index, item) in items.iter().enumerate() {
-            walk(&format!("{path}[{index}]"), schema, item, errors);
+            walk(FieldPath::Item(&path, index), schema, item, errors);
         }
     }
 }
