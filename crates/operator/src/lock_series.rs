@@ -21,6 +21,7 @@ use super::{
     },
     shard::Shard,
     shards::Shards,
+    state::cache::Labels,
 };
 
 /// Collects `lock_problem` and `lock_verdict` from the caches on each scrape.
@@ -187,8 +188,6 @@ struct ChosenLabels<'a> {
     by_lock: BTreeMap<ObjectKey, Labels>,
 }
 
-type Labels = BTreeMap<String, String>;
-
 impl<'a> ChosenLabels<'a> {
     const fn new(keys: &'a [String]) -> Self {
         Self {
@@ -198,7 +197,7 @@ impl<'a> ChosenLabels<'a> {
     }
 
     /// A lock's chosen labels, under their names in Prometheus. Calls `read` at most once for each lock.
-    fn of(&mut self, lock: &ObjectKey, read: impl FnOnce() -> Labels) -> Labels {
+    fn of(&mut self, lock: &ObjectKey, read: impl FnOnce() -> Arc<Labels>) -> Labels {
         if self.keys.is_empty() {
             return Labels::new();
         }
@@ -287,7 +286,7 @@ mod tests {
             let teams = ["a", "b", "a"].map(|name| {
                 let labels = chosen.of(&ObjectKey::new("n", name), || {
                     reads += 1;
-                    [("team".to_owned(), name.to_owned())].into()
+                    Arc::new([("team".to_owned(), name.to_owned())].into())
                 });
                 labels.get("label_team").cloned().unwrap_or_default()
             });

@@ -28,6 +28,11 @@ pub fn printable(text: &str) -> String {
             )
     };
 
+    // Most text needs no change, and its bytes show that sooner than its characters.
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return text.to_owned();
+    }
+
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         if needs_escape(c) {

@@ -21,7 +21,10 @@ pub(crate) fn lock_needs_write(lock: &FencedLock, next: &FencedLockStatus) -> bo
         ..status.clone()
     };
 
-    lock.status.as_ref().map(eager) != Some(eager(next))
+    // Equal statuses are the usual case, and need no copies.
+    lock.status
+        .as_ref()
+        .is_none_or(|recorded| recorded != next && eager(recorded) != eager(next))
 }
 
 /// Whether `next` differs from the boundary's status in more than its lazy fields.
@@ -37,6 +40,10 @@ pub(crate) fn boundary_needs_write(boundary: &WriteBoundary, next: &WriteBoundar
 
 /// Compares two statuses of a boundary without their lazy fields.
 pub(super) fn boundary_differs(recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
+    if recorded == next {
+        return false;
+    }
+
     let eager = |status: &WriteBoundaryStatus| WriteBoundaryStatus {
         checked_at: None,
         last_claim_at: None,

@@ -1,7 +1,7 @@
 //! Gathers the inputs to a decision about one lock. They come from the caches, except that minting requires
 //! uncached reads (docs/development/design.md, Terms). See [`Freshness`].
 
-use std::{collections::BTreeMap, sync::Arc, time::Instant};
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Instant};
 
 use fencedlock_core::api::{DeletionPolicy, FencedLock, LockClass};
 use fencedlock_store::fence::owner;
@@ -54,7 +54,7 @@ pub(crate) async fn gather(
     freshness: Freshness,
 ) -> Result<LockSnapshot, Error> {
     let key = key_of(&*lock);
-    let before = lock.status.clone().unwrap_or_default();
+    let before = lock.status.as_ref().map_or_default(Cow::Borrowed);
 
     let reservation = async {
         // Only minting needs the reservation, and minting always uses uncached reads.

@@ -144,7 +144,7 @@ impl Trimmer {
         if std::mem::take(&mut self.is_escaped) {
             return 1;
         }
-        let end = text.iter().position(|byte| matches!(byte, b'"' | b'\\'));
+        let end = memchr::memchr2(b'"', b'\\', text);
 
         if self.depth <= 2 && self.key.len() <= METADATA.len() {
             self.key.extend(

@@ -4,6 +4,7 @@
 use std::{
     collections::{BTreeMap, HashMap, hash_map},
     fmt::Debug,
+    sync::Arc,
 };
 
 use fencedlock_core::epoch::Epoch;
@@ -19,6 +20,9 @@ use crate::objects::{
     parsed::{Malformed, ParsedObject},
     summary::Summarise,
 };
+
+/// Labels by their names.
+pub(crate) type Labels = BTreeMap<String, String>;
 
 /// The cached objects of one kind.
 #[derive(Debug)]
@@ -41,6 +45,8 @@ struct Entry<S> {
     /// The resourceVersion, if it is numeric. Otherwise the last object received is treated as the newest.
     version: Option<u64>,
     derived: DerivedData,
+    /// The labels in `text`, once they have been asked for.
+    labels: Option<Arc<Labels>>,
     /// Whether the current relist has returned this object.
     listed: bool,
 }
@@ -68,6 +74,7 @@ impl<S> Entry<S> {
         K::inherit(&mut summary, &self.summary);
         self.summary = summary;
         self.text = compressor.compress(&object.text);
+        self.labels = None;
         self.version = version(object);
     }
 }
@@ -149,21 +156,26 @@ impl<K: Summarise> Cache<K> {
             .map(|entry| visit(&mut entry.derived))
     }
 
-    /// An object's cached labels. Unlike `get`, this parses neither its spec nor its status.
-    pub(crate) fn labels(&self, key: &ObjectKey) -> BTreeMap<String, String> {
+    /// An object's labels. They are kept until it changes, because each scrape asks for those of the same objects.
+    pub(crate) fn labels(&self, key: &ObjectKey) -> Arc<Labels> {
         #[derive(Deserialize)]
         struct Object {
             metadata: ObjectMeta,
         }
 
-        let labels = || {
-            let text = self.inner.lock().objects.get(key)?.text.decompress().ok()?;
-            serde_json::from_slice::<Object>(&text)
-                .ok()?
-                .metadata
-                .labels
+        let parse = |text: &Compressed| {
+            let object: Object = serde_json::from_slice(&text.decompress().ok()?).ok()?;
+            object.metadata.labels
         };
-        labels().unwrap_or_default()
+
+        let mut inner = self.inner.lock();
+        let Some(entry) = inner.objects.get_mut(key) else {
+            return Arc::default();
+        };
+        let labels = entry
+            .labels
+            .get_or_insert_with(|| Arc::new(parse(&entry.text).unwrap_or_default()));
+        Arc::clone(labels)
     }
 
     /// Removes a deleted object.
@@ -241,6 +253,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
                     text,
                     version: version(object),
                     derived: DerivedData::default(),
+                    labels: None,
                     listed: true,
                 }));
                 key
@@ -320,6 +333,17 @@ mod tests {
             let key = cache.put(&lock("a", &json!({"status": status})), false);
             assert_eq!(cache.object(&key).unwrap().is_ok(), is_valid, "{status}");
         }
+    }
+
+    #[test]
+    fn labels_follow_each_change_of_the_object() {
+        let cache = Cache::default();
+        for team in ["books", "shop"] {
+            let metadata = json!({"name": "a", "namespace": "n", "labels": {"team": team}});
+            let key = cache.put(&lock("a", &json!({"metadata": metadata})), false);
+            assert_eq!(cache.labels(&key)["team"], team);
+        }
+        assert!(cache.labels(&ObjectKey::new("n", "missing")).is_empty());
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //!
 //! Start with [`decide`].
 
+use std::borrow::Cow;
+
 use fencedlock_core::{
     api::FencedLockStatus,
     epoch::{grant, mint::Reservation},
@@ -52,7 +54,7 @@ pub struct LockDecision {
 
 /// Computes a lock's next status, and what has to be done for it.
 pub fn decide(observed: &LockSnapshot, context: &LockContext) -> LockDecision {
-    let before = observed.lock.status.clone().unwrap_or_default();
+    let before = observed.lock.status.as_ref().map_or_default(Cow::Borrowed);
     let now = Time(truncate_to_seconds(observed.now));
 
     let mut epochs = plan_epochs(observed, &before, context.last_renewal, &now);
