@@ -65,6 +65,8 @@ pub fn transport(config: &Config, timeouts: Timeouts) -> Result<Client, BoxError
 
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
+    // The first request would otherwise wait for the acknowledgement of the TLS handshake.
+    tcp.set_nodelay(true);
     let Some(proxy) = config.proxy_url.as_ref().map(Proxy::parse).transpose()? else {
         let tls = config.rustls_https_connector_with_connector(tcp)?;
         return Ok(pooled_client(
