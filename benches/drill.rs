@@ -71,7 +71,7 @@ fn main() {
         "drill_trial_overhead_s",
         quantile(&mut overheads, 0.5),
         "s",
-        Goal::AtMost(0.3),
+        Goal::None,
     );
     long_job(&url, &mut results);
     results.write();

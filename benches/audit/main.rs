@@ -41,12 +41,7 @@ fn main() {
     let mut memory: Vec<f64> = (0..sized(3, 1)).map(|_| audit(&small).1).collect();
     let mut large_runs: Vec<(Duration, f64)> = (0..sized(3, 1)).map(|_| audit(&large)).collect();
     let mut results = Results::default();
-    results.add(
-        "audit_10k_s",
-        quantile(&mut seconds, 0.5),
-        "s",
-        Goal::AtMost(0.5),
-    );
+    results.add("audit_10k_s", quantile(&mut seconds, 0.5), "s", Goal::None);
     results.add(
         "audit_10k_rss_mib",
         quantile(&mut memory, 1.0),

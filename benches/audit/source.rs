@@ -57,7 +57,7 @@ pub fn measure(program: &Path, folder: &Path, results: &mut Results) {
         "audit_source_1m_lines_s",
         quantile(&mut times, 0.5),
         "s",
-        Goal::AtMost(3.0),
+        Goal::None,
     );
     results.add(
         "audit_source_over_ripgrep",

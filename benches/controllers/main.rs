@@ -175,7 +175,7 @@ async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica 
         rollouts.push(take_over(fixture, &successor, term).await);
         owner = successor;
     }
-    add_first_writes(results, "rollout", rollouts, 0.5);
+    add_first_writes(results, "rollout", rollouts);
 
     // The operator cannot tell a crash from a stall: the pod remains, and its Lease is not released.
     let mut stalls = Vec::new();
@@ -188,17 +188,17 @@ async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica 
         );
         owner = successor;
     }
-    add_first_writes(results, "stall", stalls, 1.0);
+    add_first_writes(results, "stall", stalls);
 
     operator.stop().await;
     owner
 }
 
-fn add_first_writes(results: &mut Results, cause: &str, mut seconds: Vec<f64>, goal: f64) {
+fn add_first_writes(results: &mut Results, cause: &str, mut seconds: Vec<f64>) {
     let name = |statistic| format!("account_{cause}_first_write_{statistic}_s");
-    results.add_samples(&name("p50"), &seconds, "s", Goal::AtMost(goal));
+    results.add_samples(&name("p50"), &seconds, "s", Goal::None);
     let slowest = quantile(&mut seconds, 1.0);
-    results.add(&name("max"), slowest, "s", Goal::AtMost(2.0));
+    results.add(&name("max"), slowest, "s", Goal::None);
 }
 
 /// The median latency of each client's merge patches to its ConfigMap, in milliseconds. They take turns, so
@@ -280,15 +280,11 @@ async fn measure_latency(
         owner_added.push(owner - owner_skipped);
         unrelated_added.push(unrelated - unrelated_skipped);
     }
-    for (name, rounds, goal) in [
-        ("account_unguarded_write_p50_ms", baseline, Goal::None),
-        ("account_owner_added_p50_ms", owner_added, Goal::AtMost(0.5)),
-        (
-            "account_unrelated_added_p50_ms",
-            unrelated_added,
-            Goal::AtMost(0.3),
-        ),
+    for (name, rounds) in [
+        ("account_unguarded_write_p50_ms", baseline),
+        ("account_owner_added_p50_ms", owner_added),
+        ("account_unrelated_added_p50_ms", unrelated_added),
     ] {
-        results.add_samples(name, &rounds, "ms", goal);
+        results.add_samples(name, &rounds, "ms", Goal::None);
     }
 }

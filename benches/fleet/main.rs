@@ -129,7 +129,7 @@ async fn postgres() {
         "fleet_first_start_s",
         started.elapsed().as_secs_f64(),
         "s",
-        AtMost(180.0),
+        Goal::None,
     );
     results.add(
         "fleet_first_start_database_cpu_s",

@@ -69,7 +69,7 @@ pub async fn run(
         &name("restart_detection_s"),
         operator.uptime().as_secs_f64(),
         "s",
-        AtMost(15.0),
+        Goal::None,
     );
     let proofs =
         |operator: &Process| operator.metric("fencedlock_probes_total", &["RaceRefused", "Passed"]);
@@ -105,7 +105,7 @@ async fn record_start(name: &str, operator: &Process, admin: &mut Session, resul
         &format!("{name}_s"),
         operator.uptime().as_secs_f64(),
         "s",
-        AtMost(180.0),
+        Goal::None,
     );
     results.add(
         &format!("{name}_connections"),

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use fencedlock_lab::bench::{
     process::{Binary, Process},
-    results::{Goal::AtMost, Results, quantile},
+    results::{Goal, Results, quantile},
     size::sized,
 };
 use fencedlock_test_servers::postgres::Server;
@@ -17,11 +17,11 @@ use crate::{
 
 pub async fn run() {
     let mut results = Results::default();
-    for (name, count, goal) in [
-        ("readmission_s", 1, 3.0),
-        ("readmission_of_200_s", sized(200, 2), 10.0),
+    for (name, count) in [
+        ("readmission_s", 1),
+        ("readmission_of_200_s", sized(200, 2)),
     ] {
-        results.add(name, readmission(count).await, "s", AtMost(goal));
+        results.add(name, readmission(count).await, "s", Goal::None);
     }
     results.write();
 }

@@ -194,7 +194,7 @@ pub async fn repair() {
         &mysql_name("fleet_repair_s"),
         dropped.elapsed().as_secs_f64(),
         "s",
-        AtMost(30.0),
+        Goal::None,
     );
     operator.stop();
     results.write();

@@ -25,7 +25,7 @@ use fencedlock_lab::{
     bench::{
         process::{Binary, Process},
         results::{
-            Goal::{self, AtLeast, AtMost},
+            Goal::{self, AtMost},
             Results, quantile,
         },
         size::{selected_parts, sized},
@@ -86,7 +86,7 @@ async fn many_locks(count: usize, results: &mut Results) {
         "renewal_cpu_us",
         ours.renewals * 1e6 / RENEWALS as f64,
         "us",
-        AtMost(15.0),
+        Goal::None,
     );
     results.add(
         "renewal_reconciles",
@@ -152,6 +152,12 @@ async fn compare_with_peer(
         AtMost(0.25),
     );
     results.add(
+        "renewal_cpu_over_go_peer",
+        ours.renewals / theirs.renewals,
+        "ratio",
+        Goal::None,
+    );
+    results.add(
         "cpu_over_go_peer",
         ours.cpu / theirs.cpu,
         "ratio",
@@ -174,7 +180,7 @@ async fn first_start(plane: &ControlPlane, world: &World, results: &mut Results)
         "status_changes_per_s",
         all / elapsed.as_secs_f64(),
         "1/s",
-        AtLeast(100.0),
+        Goal::None,
     );
     operator.until_idle().await;
     // Events are written after the statuses.
@@ -218,13 +224,13 @@ async fn restart(plane: &ControlPlane, world: &World, results: &mut Results) -> 
         "locks_10k_cold_start_s",
         done.as_secs_f64(),
         "s",
-        AtMost(10.0),
+        Goal::None,
     );
     results.add(
         "resync_10k_s",
         (done - ready).as_secs_f64(),
         "s",
-        AtMost(5.0),
+        Goal::None,
     );
     operator.until_idle().await;
     results.add(

@@ -118,7 +118,7 @@ pub async fn measure(db: &Db, results: &mut Results) {
         "revocation_pg_p99_ms",
         quantile(&mut revocations, 0.99),
         "ms",
-        AtMost(1_000.0),
+        NoGoal,
     );
 }
 

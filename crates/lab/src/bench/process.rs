@@ -55,11 +55,16 @@ pub struct Process {
 }
 
 impl Process {
+    /// Starts the peer, or the operator with discovery, as the chart does.
     pub fn start(binary: Binary, kubeconfig: &Path) -> Self {
-        Self::start_with(binary, kubeconfig, &[])
+        let options: &[&str] = match binary {
+            Binary::Operator => &["--discover=all"],
+            Binary::Peer => &[],
+        };
+        Self::start_with(binary, kubeconfig, options)
     }
 
-    /// Like [`Self::start`], with further command-line options.
+    /// Like [`Self::start`], with other command-line options.
     pub fn start_with(binary: Binary, kubeconfig: &Path, options: &[&str]) -> Self {
         let port = reserve_port();
         let listen = format!("127.0.0.1:{port}");
