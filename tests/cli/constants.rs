@@ -153,8 +153,8 @@ fn a_member_of_another_module_is_a_new_lock() {
         ),
     ];
 
-    let languages: [(_, fn(&str, &str, &str) -> String, _); 2] =
-        [("py", job, python), ("ts", script, typescript)];
+    let job: fn(&str, &str, &str) -> String = job;
+    let languages = [("py", job, python), ("ts", script, typescript)];
     for (extension, code, cases) in languages {
         for (first, second, expected) in cases {
             let name = "'job:' + settings.QUEUE";

@@ -111,7 +111,8 @@ impl SourceText<'_> {
     /// in the same statement is not among them.
     fn lines_for_comments(&self, at: usize) -> Vec<Range<usize>> {
         let own = self.line_start(at);
-        let mut lines = vec![self.comments_above(own).start..self.line_end(at)];
+        let nearest = self.comments_above(own).start..self.line_end(at);
+        let mut lines = vec![nearest];
         lines.extend(self.argument_list(at).map(|list| self.line_at(list.end)));
 
         let mut first = self.statement_start(own);
