@@ -626,3 +626,100 @@ async fn a_login_that_two_namespaces_share_is_reported_until_one_stops_using_it(
         until_shared(lab, "mysql", false).await;
     }
 }
+
+/// Runs a command in a terminal, and types its argument when the administrator's password is asked for.
+const IN_TERMINAL: &str = r#"
+import os, pty, sys
+pid, terminal = pty.fork()
+if pid == 0:
+    os.execvp("sh", ["sh", "-ec", sys.argv[1]])
+try:
+    while text := os.read(terminal, 4096):
+        os.write(1, text)
+        if b"administrator's password" in text:
+            os.write(terminal, sys.argv[2].encode() + b"\n")
+except OSError:
+    pass
+sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_password_is_in_the_arguments_of_psql_or_in_the_servers_log() {
+    let labs = namespaces().await;
+    let server = postgres_server("passwords", &["shop"]).await;
+    let admin = connect(&server.url("postgres", "shop")).await;
+    let mut team = Team::on_postgres(&labs, 0, &server, "shop");
+    let _writer = create_table(&server, "shop", "shop").await;
+    let database = team.init("job", "");
+    for sql in [
+        r"create role chief superuser login password 'se cret@/%41\n&é'",
+        "alter role chief set log_statement = 'all'",
+    ] {
+        admin.batch_execute(sql).await.unwrap();
+    }
+
+    // This psql records its arguments.
+    team.shell.run(
+        r#"mkdir bin; printf '#!/bin/sh\necho "$*" >> arguments\nexec %s "$@"\n' "$(command -v psql)" > bin/psql; chmod +x bin/psql"#,
+    );
+    team.shell
+        .variables
+        .push(("IN_TERMINAL", IN_TERMINAL.to_owned()));
+    let (encoded, place) = (
+        "se%20cret%40%2f%2541%5Cn%26%C3%A9",
+        format!("127.0.0.1:{}/shop", server.port),
+    );
+    let in_terminal =
+        format!(r#"timeout 60 python3 -c "$IN_TERMINAL" '{database}' 'se cret@/%41\n&é'"#);
+    let plain = format!("PLAIN_PASSWORD=yes {database}");
+    let on_neon = format!(
+        "psql -Xc 'create role neon_superuser' '{}'; {database}",
+        server.url("postgres", "shop")
+    );
+    let log = || std::fs::read_to_string(server.dir.join("data.log")).unwrap();
+
+    for (url, command, is_logged) in [
+        (format!("chief:{encoded}@{place}"), &database, false),
+        (
+            format!("chief@{place}?connect_timeout=30&password={encoded}&sslmode=prefer"),
+            &in_terminal,
+            false,
+        ),
+        (format!("chief@{place}"), &in_terminal, false),
+        (format!("chief:{encoded}@{place}"), &plain, true),
+        (format!("chief:{encoded}@{place}"), &on_neon, true),
+    ] {
+        let output = team.shell.run(&format!(
+            "export PATH=\"$PWD/bin:$PATH\" RESET_PASSWORD=yes FENCEDLOCK_DATABASE_URL='postgres://{url}'
+             {command}; echo 'select 1' > one.sql
+             FENCEDLOCK_DATABASE_URL='postgres://chief:{encoded}@{place}' sh job/database.sh --apply one.sql"
+        ));
+        assert!(
+            !output.contains("Enter") && !output.contains("se cret"),
+            "{output}"
+        );
+
+        let stored = team.url("job");
+        connect(stored.split_once('?').unwrap().0).await;
+        let password = stored
+            .split_once('@')
+            .unwrap()
+            .0
+            .rsplit(':')
+            .next()
+            .unwrap();
+        assert_eq!(log().contains(password), is_logged, "{url}: {command}");
+
+        let arguments = team.shell.run("cat arguments");
+        assert!(
+            arguments.contains("chief@")
+                && !arguments.contains("cret")
+                && !arguments.contains(password),
+            "{arguments}"
+        );
+        team.shell.run(&format!(
+            "kubectl delete secret job-fencedlock -n {}",
+            team.lab.namespace
+        ));
+    }
+}

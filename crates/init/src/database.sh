@@ -3,20 +3,115 @@
 # the Secret of another workload in this namespace.
 #
 # usage: FENCEDLOCK_DATABASE_URL=ADMINISTRATOR_URL sh database.sh HOST:PORT [CA_FILE]
+#        FENCEDLOCK_DATABASE_URL=ADMINISTRATOR_URL sh database.sh --apply SQL_FILE
 #
 # HOST:PORT is the primary, not a pooler, as the operator's pods reach it. With CA_FILE the operator verifies the server's certificate.
-# Otherwise it uses PGSSLMODE, by default require.
+# Otherwise it uses PGSSLMODE, by default require. With --apply, the script only runs that file as the administrator.
 set -eu
 namespace=NAMESPACE secret=SECRET role=ROLE default_role=DEFAULT_ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
-sql() { psql --no-psqlrc --quiet --tuples-only --no-align --set ON_ERROR_STOP=1 --dbname "$administrator" "$@"; }
+psql='psql --no-psqlrc --no-password --quiet --tuples-only --no-align --set ON_ERROR_STOP=1'
+sql() { $psql --dbname "$administrator" "$@"; }
 die() { echo "database.sh: $*" >&2; exit 1; }
 schemes='postgres[ql]*'
 @known_password@
 
+# Prints a part of a URL without its percent-encoding.
+decode() {
+  encoded=$1
+  while :; do
+    case $encoded in *%[0-9a-fA-F][0-9a-fA-F]*) ;; *) break ;; esac
+    printf %s "${encoded%%\%[0-9a-fA-F][0-9a-fA-F]*}"
+    encoded=${encoded#"${encoded%%\%[0-9a-fA-F][0-9a-fA-F]*}"%}
+    printf %b "\\0$(printf %o "0x${encoded%"${encoded#??}"}")"
+    encoded=${encoded#??}
+  done
+  printf %s "$encoded"
+}
+
+# Moves the password from $administrator to PGPASSWORD, because every user of this machine can read psql's arguments.
+move_password_to_environment() {
+  case $administrator in
+    postgres://* | postgresql://*) ;;
+    *password*=*) die "FENCEDLOCK_DATABASE_URL has a password, but is no postgresql:// URL: use one, or put the password into PGPASSWORD" ;;
+    *) return ;;
+  esac
+
+  rest=${administrator#*://} given=''
+  administrator=postgresql://
+  case ${rest%%/*} in *@*)
+    login=${rest%%@*} rest=${rest#*@}
+    case $login in *:*) given=${login#*:} ;; esac
+    administrator=$administrator${login%%:*}@ ;;
+  esac
+
+  administrator=$administrator${rest%%\?*} separator='?'
+  case $rest in *\?*) rest="${rest#*\?}&" ;; *) rest='' ;; esac
+  while [ -n "$rest" ]; do
+    parameter=${rest%%&*} rest=${rest#*&}
+    case $parameter in
+      password=*) given=${parameter#*=} ;;
+      *) administrator=$administrator$separator$parameter separator='&' ;;
+    esac
+  done
+
+  [ -n "$given" ] || return 0
+  PGPASSWORD=$(decode "$given")
+  export PGPASSWORD
+}
+
+has_terminal() { (: < /dev/tty) 2> /dev/null; }
+
+# Asks for the administrator's password, if the server needs one and psql has none.
+ask_for_password() {
+  has_terminal || return 0
+  LC_ALL=C $psql --dbname "$administrator" --command '' 2>&1 | grep -q 'no password supplied' || return 0
+
+  trap 'stty echo < /dev/tty; exit 130' INT
+  stty -echo < /dev/tty
+  printf "The administrator's password: " > /dev/tty
+  IFS= read -r PGPASSWORD < /dev/tty || true
+  stty echo < /dev/tty
+  trap - INT
+  echo > /dev/tty
+  export PGPASSWORD
+}
+
+# Runs a command that would otherwise read its answers from the terminal instead of standard input. macOS has no setsid.
+without_terminal() {
+  if ! has_terminal; then "$@"
+  elif command -v setsid > /dev/null; then setsid "$@"
+  else perl -MPOSIX -e 'setsid; exec @ARGV' "$@"
+  fi
+}
+
+# Applies roles.sql and sets $password, in one transaction. psql sends only a hash, because the server may log the statement.
+apply_roles_with_password() {
+  # Neon accepts no hash.
+  if [ "${PLAIN_PASSWORD:-}" = yes ] || [ "$(sql --command "select to_regrole('neon_superuser') is not null")" = t ]; then
+    printf '%s\n' "$roles" "alter role \"$role\" password '$password';" | sql --single-transaction --file -
+    return
+  fi
+
+  failed=''
+  # shellcheck disable=SC2086 # $psql is a command with its options.
+  messages=$(printf '%s\n' 'begin;' "$roles" "set local password_encryption = 'scram-sha-256';" "\\password \"$role\"" "$password" "$password" 'commit;' |
+    without_terminal env LC_ALL=C $psql --dbname "$administrator" --file - 2>&1) || failed=yes
+  printf '%s\n' "$messages" | sed -e 's/^Enter new password[^:]*: *//' -e 's/^Enter it again: *//' -e '/^$/d' >&2
+  [ -z "$failed" ] || die "no password was set, and no login was stored. If the server accepts passwords only as text, set PLAIN_PASSWORD=yes"
+}
+
 address=${1:?name the primary as HOST:PORT}
 ca_file=${2:-}
 administrator=${FENCEDLOCK_DATABASE_URL:?set it to the URL of a database administrator}
+move_password_to_environment
+ask_for_password
+if [ "$1" = --apply ]; then
+  sql --file "${2:?name the SQL file}"
+  echo "Applied $2."
+  exit
+fi
+
 has_secret=$(kube get secret "$secret" --ignore-not-found --output name)
 operators="@operator_logins@"
 logins=$(sql --command "select rolname from ($operators) login")
@@ -76,6 +171,6 @@ create_secret() {
 
 if [ -n "$is_new_password" ]; then
   create_secret --dry-run=server > /dev/null
-  printf '%s\n' "$roles" "alter role \"$role\" password '$password';" | sql --single-transaction --file -
+  apply_roles_with_password
 fi
 create_secret

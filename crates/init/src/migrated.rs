@@ -83,7 +83,7 @@ pub(super) fn add_hand_over(
         "As the administrator, hand the migration's guard to the operator. That changes its owner, and keeps its keys.",
         format!(
             "fencedlock guard print manifests/lock.yaml --namespace {} --database-epochs --operator-role {} > hand-over.sql \
-             && psql --no-psqlrc --set ON_ERROR_STOP=1 --dbname \"$FENCEDLOCK_DATABASE_URL\" --file hand-over.sql",
+             && sh database.sh --apply hand-over.sql",
             lock.namespace, choices.operator_login(lock.namespace)
         ),
     );
