@@ -46,8 +46,8 @@ begin a new term, stop the process, or let it release the Lease and acquire it a
 For a lock with epochs: Database, it voids the claims and tickets of all keys.
 
 Exit codes:
-  0  done: every enforcing boundary was tested, and refuses the owner
-  1  done, but a boundary does not refuse the owner, or none can: see the output
+  0  done: every boundary was tested, and refuses the owner
+  1  done, but a boundary does not refuse the owner, or there is none: see the output
   2  usage or tool error, nothing to revoke, or a timeout";
 
 pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
@@ -154,6 +154,8 @@ async fn revoke_external(
 
     let result = if report.is_fenced() {
         "fenced"
+    } else if report.is_complete() {
+        "revoked, but not fenced everywhere,"
     } else {
         "not finished"
     };

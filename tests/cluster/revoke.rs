@@ -392,8 +392,8 @@ mod extended {
             .await;
     }
 
-    /// An unreachable boundary in mode Observe does not delay a revocation, and is reported as unfenced. If no
-    /// boundary can refuse, the exit code is 1.
+    /// An unreachable boundary in mode Observe does not delay a revocation, and is reported as unfenced. The exit
+    /// code is 1, whether or not another boundary refuses.
     #[tokio::test(flavor = "multi_thread")]
     async fn non_blocking_boundaries_are_reported_and_delay_no_revocation() {
         let lab = Lab::new().await;
@@ -425,7 +425,7 @@ mod extended {
         watching.behave(Behaviour::Gone);
         let (code, output, error) = revoke(&lab, &["--timeout", "5s"]);
         assert!(
-            code == 0 && output.contains("Writes of the owner at \"watching\" may take effect: "),
+            code == 1 && output.contains("Writes of the owner at \"watching\" may take effect: "),
             "{code} {output}{error}"
         );
         assert!(!good.accepts(1, "x"));

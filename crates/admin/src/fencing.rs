@@ -71,13 +71,13 @@ impl FencingReport {
         }
     }
 
-    /// Like [`Self::is_complete`], and at least one boundary refuses.
+    /// Whether the lock has a boundary, and every boundary was proven to refuse former owners.
     pub fn is_fenced(&self) -> bool {
-        self.is_complete()
+        !self.boundaries.is_empty()
             && self
                 .boundaries
                 .iter()
-                .any(|boundary| boundary.state.problem().is_none())
+                .all(|boundary| boundary.state.problem().is_none())
     }
 }
 
@@ -280,6 +280,15 @@ mod tests {
                 true,
             ),
         ] {
+            let mut beside = report(&enforcing, "Proven", 7, &refused());
+            beside
+                .boundaries
+                .extend(report(spec, verdict, fence, &probes).boundaries);
+            assert_eq!(
+                (beside.is_complete(), beside.is_fenced()),
+                (is_complete, false)
+            );
+
             let report = report(spec, verdict, fence, &probes);
             let boundary = &report.boundaries[0];
             assert!(
