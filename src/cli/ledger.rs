@@ -17,7 +17,9 @@ use fencedlock_core::{
     util::text::{printable, shorten},
 };
 use fencedlock_postgres::ledger::read::{LedgerReader, Operation, OperationFilter};
+use fencedlock_rules::conditions::ledger::unknown_after;
 use fencedlock_store::StoreError;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
 use super::{
@@ -146,6 +148,7 @@ fn print(args: &Print) -> Result<u8, Failure> {
         boundary.name_any(),
     );
     let location = ledger_location(ledger, &namespace, &boundary.spec.lock_ref.name)?;
+    let key_ttl = key_ttl(&boundary.spec)?;
     let roles = Roles {
         writers: &args.writer_role,
         settlers: &args.settler_role,
@@ -160,21 +163,27 @@ fn print(args: &Print) -> Result<u8, Failure> {
          recorded.\n",
         env!("CARGO_PKG_VERSION")
     )?;
-    let script = location.script(&roles, key_ttl(&boundary.spec));
+    let script = location.script(&roles, Some(key_ttl));
     write!(io::stdout(), "{script}")?;
     Ok(0)
 }
 
-/// The longest time that the receiver retains an idempotency key; `None` means indefinitely. Zero if the
-/// boundary declares no idempotency key, even if workers send one.
-fn key_ttl(spec: &WriteBoundarySpec) -> Option<Duration> {
-    match spec
-        .receiver_settings()
-        .and_then(|receiver| receiver.idempotency_key.as_ref())
-    {
-        Some(key) => key.ttl.map(ShortDuration::get),
-        None => Some(Duration::ZERO),
-    }
+/// The longest time that the receiver retains an idempotency key. Zero if the boundary declares no idempotency
+/// key, even if workers send one. Fails if it declares a key without that time.
+fn key_ttl(spec: &WriteBoundarySpec) -> Result<Duration, Failure> {
+    let receiver = spec.receiver_settings();
+    let Some(key) = receiver.and_then(|receiver| receiver.idempotency_key.as_ref()) else {
+        return Ok(Duration::ZERO);
+    };
+
+    key.ttl.map(ShortDuration::get).ok_or_else(|| {
+        Failure::Other(
+            "spec.external.idempotencyKey has no ttl, so a request could be repeated after the receiver has \
+             forgotten its key: set how long the receiver retains keys, such as 24h, or 99999h if it never \
+             forgets one"
+                .to_owned(),
+        )
+    })
 }
 
 fn ledger_location(
@@ -186,8 +195,17 @@ fn ledger_location(
         .map_err(|error| Failure::Other(error.to_string()))
 }
 
-/// Connects to the ledger's database. Also returns the epoch of the lock's current grant.
-async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
+/// A connection to a ledger, with what shows whether an attempt may still be under way.
+struct OpenLedger {
+    reader: LedgerReader,
+    /// The epoch of the lock's current grant.
+    granted: Option<u64>,
+    /// The ledger's `unknownAfter`, if the lock is external. The cluster does not know the owners of such a lock.
+    external_patience: Option<Duration>,
+}
+
+/// Connects to the ledger's database.
+async fn open(target: &Target) -> Result<OpenLedger, Failure> {
     let access = target.database.access("the ledger's database")?;
     // The ledger commands never wait for the operator, so they need no timeout.
     let handle = target
@@ -210,7 +228,12 @@ async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
         .map_err(|error| ledger_error(&error))?;
 
     let grant = lock.status.and_then(|status| status.grant);
-    Ok((reader, grant.map(|grant| grant.epoch.get())))
+    let is_external = lock.spec.coordinator.lease.is_none();
+    Ok(OpenLedger {
+        reader,
+        granted: grant.map(|grant| grant.epoch.get()),
+        external_patience: is_external.then(|| unknown_after(ledger)),
+    })
 }
 
 /// The ledger of the boundary that `--boundary` names, or of the only boundary that has one.
@@ -245,7 +268,7 @@ fn ledger_error(error: &StoreError) -> Failure {
 }
 
 async fn list(args: &List) -> Result<u8, Failure> {
-    let (reader, _) = open(&args.target).await?;
+    let reader = open(&args.target).await?.reader;
     let filter = if args.all {
         OperationFilter::All
     } else {
@@ -350,8 +373,35 @@ fn cell(text: Option<&str>) -> String {
     text.map_or_else(|| "-".to_owned(), |text| printable(&shorten(text, 60)))
 }
 
+/// Whether the attempt was last sent at least `age` ago. False if the ledger's listing does not show that.
+async fn is_older_than(
+    reader: &LedgerReader,
+    args: &Settle,
+    age: Duration,
+) -> Result<bool, Failure> {
+    let (operations, _) = reader
+        .operations(OperationFilter::Open)
+        .await
+        .map_err(|error| ledger_error(&error))?;
+
+    let sent_at = operations
+        .iter()
+        .find(|operation| {
+            operation.work_item == args.work_item && operation.attempt == args.attempt
+        })
+        .and_then(|operation| operation.sent_at.as_deref()?.parse::<Timestamp>().ok());
+    Ok(sent_at.is_some_and(|sent_at| {
+        Duration::try_from(Timestamp::now().duration_since(sent_at))
+            .is_ok_and(|elapsed| elapsed >= age)
+    }))
+}
+
 async fn settle(args: &Settle) -> Result<u8, Failure> {
-    let (reader, granted) = open(&args.target).await?;
+    let OpenLedger {
+        reader,
+        granted,
+        external_patience,
+    } = open(&args.target).await?;
     let subject = format!("attempt {} of {}", args.attempt, printable(&args.work_item));
 
     let state = reader
@@ -365,10 +415,21 @@ async fn settle(args: &Settle) -> Result<u8, Failure> {
         )));
     };
 
-    if state == "sent" && u64::try_from(epoch).ok() == granted && !args.under_way {
+    let needs_check = state == "sent" && !args.under_way;
+    if needs_check && u64::try_from(epoch).ok() == granted {
         return Err(Failure::Other(format!(
             "{subject} belongs to the current owner, which may still be sending it: wait until it records \
              the outcome, revoke the owner (fencedlock revoke), or add --under-way"
+        )));
+    }
+
+    if needs_check
+        && let Some(patience) = external_patience
+        && !is_older_than(&reader, args, patience).await?
+    {
+        return Err(Failure::Other(format!(
+            "{subject} is younger than the ledger's unknownAfter, so its owner may still be sending it: wait \
+             until it records the outcome or that time has passed, or add --under-way"
         )));
     }
 

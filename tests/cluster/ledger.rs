@@ -100,6 +100,89 @@ fn ledger_command(lab: &Lab, url: Option<&str>, args: &[&str]) -> (i32, String) 
     )
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ledger_is_printed_only_if_its_key_has_a_lifetime() {
+    let lab = Lab::new().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let print = |key: Value| {
+        let mut spec = provider();
+        spec["external"]["idempotencyKey"] = key;
+        let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+            "metadata": {"name": "provider", "namespace": "shop"}, "spec": spec});
+        std::fs::write(&file, manifest.to_string()).unwrap();
+        ledger_command(
+            &lab,
+            None,
+            &[
+                "print",
+                file.path().to_str().unwrap(),
+                "--writer-role",
+                "app",
+            ],
+        )
+    };
+
+    let (code, output) = print(json!({"template": "{workItem}"}));
+    assert!(
+        code == 2 && output.contains("has no ttl") && !output.contains("create table"),
+        "{output}"
+    );
+
+    for (key, seconds) in [
+        (
+            json!({"template": "{workItem}", "ttl": "99999h"}),
+            359_996_400,
+        ),
+        (Value::Null, 0),
+    ] {
+        let (code, output) = print(key);
+        assert!(
+            code == 0 && output.contains(&format!("least(ttl, interval '{seconds} seconds')")),
+            "{output}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recent_attempt_under_an_external_lock_is_settled_only_on_request() {
+    let lab = Lab::new().await;
+    let db = Db::new().await;
+    let location = LedgerLocation::new("public", "charges", &lab.namespace, "a").unwrap();
+    let attempts = "insert into charges (work_item, attempt, state, epoch, holder, sent_at) values
+        ('recent', 1, 'sent', 1, 'x', now()), ('old', 1, 'sent', 1, 'x', now() - interval '2 hours'),
+        ('ended', 1, 'unknown', 1, 'x', now())";
+    for sql in [&location.script(&Roles::default(), None), attempts] {
+        db.admin.batch_execute(sql).await.unwrap();
+    }
+
+    let mut receiver = provider();
+    receiver["external"]["ledger"]["unknownAfter"] = json!("1h");
+    lab.declare_boundary("provider", receiver).await;
+    lab.declare_spec("a", crate::keys::keyed_lock()).await;
+    let settle = |item: &str| {
+        let line = format!(
+            "settle a {item} -n {} --attempt 1 --effect absent --reason r",
+            lab.namespace
+        );
+        ledger_command(
+            &lab,
+            Some(&db.url("postgres")),
+            &line.split(' ').collect::<Vec<_>>(),
+        )
+    };
+
+    let (code, output) = settle("recent");
+    assert!(
+        code == 2 && output.contains("may still be sending it"),
+        "{output}"
+    );
+
+    for item in ["old", "ended", "recent --under-way"] {
+        let (code, output) = settle(item);
+        assert_eq!(code, 0, "{item}: {output}");
+    }
+}
+
 mod extended {
     use super::*;
 
