@@ -3,6 +3,7 @@
 use std::{
     ffi::OsString,
     io::{self, IsTerminal},
+    pin::pin,
     time::Duration,
 };
 
@@ -25,6 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     exit::{EarlyExit, INTERNAL_ERROR, LOST, NOT_FOUND, NOT_STARTED, report},
+    no_epoch,
     wait::{self, Waiter},
 };
 use crate::cli::{
@@ -157,7 +159,10 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
     let launch = start_when_granted(&args.command, &waiter, &holder, &mut environment);
     let code = tokio::select! {
         launched = launch => match launched {
-            Ok(child) => supervise(args, child, &mut progress, &mut signals).await,
+            Ok((child, epoch)) => {
+                let must_stop = stop_reason(args, &waiter, epoch, &mut progress);
+                supervise(args, child, must_stop, &mut signals).await
+            }
             Err(EarlyExit { code, message }) => {
                 report(&message);
                 Ok(code)
@@ -200,12 +205,13 @@ fn lease_name(declared: &LockView, args: &Args) -> Result<String, Failure> {
 }
 
 /// Waits for the Lease and its epoch, and then starts the command, unless the lock is lost in between.
+/// Returns the command and its epoch.
 async fn start_when_granted(
     command: &[OsString],
     waiter: &Waiter<'_>,
     holder: &Holder,
     environment: &mut WorkerEnvironment,
-) -> Result<ChildProcess, EarlyExit> {
+) -> Result<(ChildProcess, Option<Epoch>), EarlyExit> {
     let lock = waiter.lock;
     let epoch = waiter.wait().await?;
 
@@ -219,7 +225,10 @@ async fn start_when_granted(
         _ = tokio::time::timeout(lock.timing.deadline() / 2, refresh) => {}
     }
 
-    start_command(command, lock, holder, epoch, environment)
+    Ok((
+        start_command(command, lock, holder, epoch, environment)?,
+        epoch,
+    ))
 }
 
 /// Rereads the boundaries after the wait, until the guards in mode Observe have reached the epoch. Keeps the
@@ -280,13 +289,14 @@ fn start_command(
     })
 }
 
-/// Forwards signals to the command, and stops it when the lock is lost. Returns the exit code.
+/// Forwards signals to the command, and stops it when `must_stop` gives a reason. Returns the exit code.
 async fn supervise(
     args: &Args,
     mut child: ChildProcess,
-    progress: &mut watch::Receiver<Progress>,
+    must_stop: impl Future<Output = String>,
     signals: &mut Signals,
 ) -> Result<u8, Failure> {
+    let mut must_stop = pin!(must_stop);
     child.reap_orphans_as_init()?;
     loop {
         tokio::select! {
@@ -294,7 +304,7 @@ async fn supervise(
                 child.terminate_leftovers();
                 return Ok(exit_code(status?).unwrap_or(INTERNAL_ERROR));
             }
-            reason = lost(progress) => {
+            reason = &mut must_stop => {
                 report(&format!("{reason}: stopping the command"));
                 if child.stop(args.grace.get()).await? {
                     report("the command did not exit within --grace and was killed");
@@ -303,6 +313,20 @@ async fn supervise(
             }
             signal = signals.next() => child.send(signal),
         }
+    }
+}
+
+/// Waits until the lock is lost, or until it is enforced while the command has no epoch. Returns the reason.
+async fn stop_reason(
+    args: &Args,
+    waiter: &Waiter<'_>,
+    epoch: Option<Epoch>,
+    progress: &mut watch::Receiver<Progress>,
+) -> String {
+    let enforced = no_epoch::until_enforced(waiter.client, waiter.lock, args.retry_period.get());
+    tokio::select! {
+        reason = lost(progress) => reason,
+        reason = enforced, if epoch.is_none() => reason,
     }
 }
 

@@ -1,4 +1,6 @@
-//! Decides whether `--allow-no-epoch` applies to a lock.
+//! Decides whether `--allow-no-epoch` applies to a lock, and for how long.
+
+use std::time::Duration;
 
 use fencedlock_client::{
     apiserver,
@@ -44,6 +46,18 @@ pub(super) async fn check(client: &Client, lock: &Lock) -> Result<(), EpochRequi
         .await
         .map_err(|error| EpochRequired::BoundariesUnreadable(error.into()))?;
     only_observes(&declared, &boundaries)
+}
+
+/// Repeats [`check`] until a boundary enforces the lock, and returns that reason. Its guard would refuse a command
+/// without a claim, or admit it unfenced. Other failures of the check show no such guard, so the command continues.
+pub(super) async fn until_enforced(client: &Client, lock: &Lock, period: Duration) -> String {
+    loop {
+        tokio::time::sleep(period).await;
+        let checked = tokio::time::timeout(lock.timing.deadline(), check(client, lock)).await;
+        if let Ok(Err(reason @ EpochRequired::Enforced(_))) = checked {
+            return format!("{reason} now, and the command has no epoch");
+        }
+    }
 }
 
 /// Succeeds if a guard of the lock observes, and none may still enforce. `all` has the namespace's boundaries.

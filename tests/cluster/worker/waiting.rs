@@ -187,3 +187,30 @@ async fn a_critical_lock_runs_without_an_epoch_only_while_it_observes() {
         .unwrap();
     assert_refused("\"unlisted\" may still enforce");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_without_an_epoch_is_stopped_once_a_boundary_enforces() {
+    let lab = Lab::new().await;
+    let mut observing = memory_boundary("db");
+    observing["mode"] = json!("Observe");
+    lab.declare_boundary("db", observing).await;
+    lab.declare_spec("a", critical_lock()).await;
+    let mut options = NO_EPOCH.to_vec();
+    options.extend([
+        "--lease-duration",
+        "60s",
+        "--renew-deadline",
+        "40s",
+        "--retry-period",
+        "200ms",
+    ]);
+
+    // The command outlasts several checks while the boundary observes.
+    run_to_end(&lab, &options, "/bin/sleep 2; exit 7", &[]).assert(7, "running without an epoch");
+
+    let script = format!("{SHOW_EPOCH}; exec sleep 600");
+    let mut worker = start_worker(&lab, "w1", &options, &script, &[]);
+    assert_eq!(worker.line(), "none");
+    lab.patch_boundary("db", json!({"mode": "Enforce"})).await;
+    assert_eq!(worker.code(), 123);
+}
