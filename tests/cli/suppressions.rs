@@ -83,6 +83,16 @@ fn a_comment_covers_its_statement_however_that_is_formatted() {
             "a.php",
             "<?php\n// HUSH\n$held = collect([\n  Cache::lock('a', 30),\n]);",
         ),
+        ("a.py", "held = redis.lock(\n    'a', timeout=5  # HUSH\n)"),
+        (
+            "a.rb",
+            "# HUSH\nexecute <<~SQL\n  SELECT pg_advisory_lock(7)\nSQL\n",
+        ),
+        (
+            "A.java",
+            "// HUSH\nString query = \"\"\"\n  SELECT\n  pg_advisory_lock(7)\n  \"\"\";",
+        ),
+        ("a.sql", "-- HUSH\nSELECT\n  pg_advisory_lock(7);"),
     ];
 
     for (file, code) in cases {
@@ -100,6 +110,8 @@ fn a_comment_covers_no_other_statement_and_is_then_reported() {
         ),
         ("a.py", "# HUSH\nlog(\n    'start'\n)\nredis.lock('a', 5)"),
         ("a.py", "# HUSH\n\nredis.lock('a', 5)"),
+        ("a.py", "# HUSH\nlog = '''\nstart\n'''\nredis.lock('a', 5)"),
+        ("a.sql", "-- HUSH\nSELECT 1\nSELECT GET_LOCK('a', 5)"),
         (
             "a.ts",
             "// HUSH\nrun(async () => {\n  await redlock.acquire(['a'], 5);\n});",
@@ -132,6 +144,7 @@ fn a_comment_at_an_item_of_a_list_covers_no_other_item() {
     for code in [
         "all = [\n    # HUSH\n    redis.lock('a', 5),\n    redis.lock('b', 5),\n]",
         "all = [redis.lock('a', 5),  # HUSH\n       redis.lock('b', 5)]",
+        "redis.lock(\n    'b',\n    then=redis.lock('a', 5),  # HUSH\n)",
     ] {
         assert_eq!(audit("a.py", code), (vec!["b".into()], vec![]), "{code}");
     }

@@ -17,7 +17,7 @@ use serde_json::Map;
 
 use super::{
     codebase::{Codebase, FileId},
-    lexer::{SourceText, is_word},
+    lexer::{IN_STRING, SourceText, is_word},
     syntax::{LazyRegex, MAX_DISTANCE, compile, is_match, lossy},
 };
 
@@ -113,7 +113,10 @@ impl SourceText<'_> {
         let own = self.line_start(at);
         let nearest = self.comments_above(own).start..self.line_end(at);
         let mut lines = vec![nearest];
-        lines.extend(self.argument_list(at).map(|list| self.line_at(list.end)));
+        if let Some(list) = self.argument_list(at) {
+            lines.extend(self.argument_lines(&list));
+            lines.push(self.line_at(list.end));
+        }
 
         let mut first = self.statement_start(own);
         if first != own {
@@ -134,6 +137,24 @@ impl SourceText<'_> {
 
     fn line_at(&self, at: usize) -> Range<usize> {
         self.line_start(at)..self.line_end(at)
+    }
+
+    /// The lines that hold only a call's own arguments. A comment beside an inner call belongs to that.
+    fn argument_lines(&self, list: &Range<usize>) -> Vec<Range<usize>> {
+        let next = |line: &Range<usize>| (line.end < list.end).then(|| self.line_at(line.end + 1));
+        let lines = std::iter::successors(Some(self.line_at(list.start)), next).skip(1);
+
+        lines
+            .take(MAX_STEPS)
+            .filter(|line| {
+                let code = self.bare[line.clone()].trim_ascii();
+                !code.is_empty()
+                    && !code.contains(&b'(')
+                    && self
+                        .bracket_around(line.start)
+                        .is_some_and(|open| open < list.start)
+            })
+            .collect()
     }
 
     /// The lines with nothing but a comment directly above the line that starts at `line`.
@@ -183,6 +204,10 @@ impl SourceText<'_> {
         static CONTINUES: LazyRegex =
             LazyLock::new(|| compile(r"\A(?:[.?]|[:+=] |=>|->|&&|&\.|\|\|)"));
 
+        if self.bare.get(line) == Some(&IN_STRING) {
+            return self.continued_text(line);
+        }
+
         let above = self.code_above(line)?;
         let own = self.bare[self.line_at(line)].trim_ascii_start();
         if let Some(open) = self.bracket_around(line) {
@@ -199,6 +224,23 @@ impl SourceText<'_> {
             || is_match(&CONTINUES, own)
             || self.language == Language::Ruby && earlier.ends_with(b",");
         is_continued.then_some(above.start)
+    }
+
+    /// Like `continued_line`, for a line in a string or in a file of queries.
+    fn continued_text(&self, line: usize) -> Option<usize> {
+        // Some dialects need no semicolon, so its absence does not show that a statement continues.
+        static ENDS_OPEN: LazyRegex =
+            LazyLock::new(|| compile(r"(?i)(?:[(,]|\b(?:select|perform))\s*\z"));
+
+        if self.language.is_queries() {
+            let above = self.line_at(line.checked_sub(1)?);
+            return is_match(&ENDS_OPEN, &self.code[above.clone()]).then_some(above.start);
+        }
+
+        let opening = self.bare[..line]
+            .iter()
+            .rposition(|byte| *byte != IN_STRING)?;
+        Some(self.line_start(opening))
     }
 
     /// The nearest line with code above the line at `line`, up to its last character.
