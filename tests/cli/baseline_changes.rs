@@ -36,6 +36,89 @@ fn a_lock_that_begins_to_expire_is_new() {
 }
 
 #[test]
+fn an_optional_expiry_is_new_in_each_language() {
+    // Each has the text for `HERE` without an expiry, after a harmless change, and with an expiry.
+    let cases = [
+        (
+            "a.py",
+            "redis.lock('a', timeout=HERE)",
+            ["None", "None, sleep=1", "settings.ttl()"],
+        ),
+        (
+            "a.py",
+            "redis.set('lock:a', 1, nx=TrueHERE)",
+            ["", ", ex=None", ", ex=30"],
+        ),
+        (
+            "a.py",
+            "def f():\n    redis.setnx('lock:a', 1)\n    HERE",
+            ["run()", "work()", "redis.expire('lock:a', 5)"],
+        ),
+        (
+            "a.py",
+            "def hold(name):\n    return redis.lock(name, timeout=HERE)\ndef f():\n    with hold('a'):\n        run()",
+            ["None", "None, sleep=1", "5"],
+        ),
+        (
+            "A.java",
+            "class A {\n  void f() {\n    RLock l = redisson.getLock(\"a\");\n    l.HERE;\n  }\n}",
+            ["lock()", "tryLock(1, SECONDS)", "lock(wait(), SECONDS)"],
+        ),
+        (
+            "a.go",
+            "ok := client.SetNX(ctx, \"lock:a\", HERE)",
+            ["1, 0", "id, 0", "1, config.TTL"],
+        ),
+        (
+            "a.rb",
+            "redis.set('lock:a', HERE)",
+            ["1, nx: true", "id, nx: true", "1, nx: true, px: 500"],
+        ),
+        (
+            "a.js",
+            "redis.set('lock:a', HERE);",
+            ["1, 'NX'", "1, { NX: true }", "1, 'PX', ttl, 'NX'"],
+        ),
+        (
+            "a.php",
+            "<?php\nCache::lock('a'HERE);",
+            ["", ", 0", ", $seconds"],
+        ),
+        (
+            "A.cs",
+            "db.StringSet(\"lock:a\", id, HERE When.NotExists);",
+            ["null,", "when:", "ttl,"],
+        ),
+    ];
+
+    for (file, code, [without, harmless, with]) in cases {
+        let project = Project::new(&[(file, &code.replace("HERE", without))]);
+        project.write_baseline();
+
+        let codes = [harmless, with].map(|text| {
+            project.write(file, &code.replace("HERE", text));
+            gate(&project).code
+        });
+        assert_eq!(codes, [0, 1], "{code}");
+    }
+}
+
+#[test]
+fn the_init_in_a_finding_reads_the_audited_manifests() {
+    let code = "import psycopg\nimport redis\nredis.lock('a', 5)\n";
+    let project = Project::new(&[
+        ("a.py", code),
+        ("web.yaml", &deployment("web", 1, "image: web")),
+    ]);
+
+    let findings = project.audit(&[]).json["findings"].to_string();
+    assert!(
+        findings.contains("init deployment/NAME --source a.py:3 -f ."),
+        "{findings}"
+    );
+}
+
+#[test]
 fn deleting_the_last_caller_of_a_helper_passes() {
     let project = Project::new(&[("locks.py", HELPER), ("a.py", CALLER)]);
     project.write_baseline();
@@ -152,6 +235,7 @@ fn a_file_that_is_no_longer_read_fails_until_the_baseline_lists_it() {
         ("a.py", format!("import pytest\n{BILLING}")),
         ("jobs/a.js", job.replace('\n', "").repeat(1000)),
         (".gitignore", "jobs/".to_owned()),
+        (".gitignore", "a.py".to_owned()),
         ("web.yaml", utf16(&manifest)),
         ("web.yaml", format!("{manifest}  - [")),
         ("web.yaml", format!("{manifest}{{{{ if }}}}")),
@@ -179,6 +263,8 @@ fn new_files_that_the_audit_skips_on_purpose_pass() {
     project.write_baseline();
 
     project.write("run.sh", "true");
+    project.write(".gitignore", "local.py");
+    project.write("local.py", BILLING);
     project.write("checks.py", "import pytest");
     project.write("tests/b.py", BILLING);
     project.write("bundle.js", &"run();".repeat(5000));

@@ -30,6 +30,27 @@ fn aliases(levels: usize) -> String {
 }
 
 #[test]
+fn the_gate_fails_without_the_values_that_the_baseline_was_written_with() {
+    let project = with_tools(&[
+        ("chart/Chart.yaml", CHART),
+        ("chart/templates/web.yaml", &web()),
+        ("prod.yaml", "tier: prod"),
+    ]);
+    project.run(&["--values", "prod.yaml", "--write-baseline", "known.json"]);
+    assert_eq!(gate(&project), 1);
+
+    project.write(
+        ".fencedlock.yaml",
+        "charts: [{path: chart, values: [prod.yaml]}]",
+    );
+    assert_eq!(gate(&project), 0);
+
+    project.write(".fencedlock.yaml", "failOn: warning");
+    fs::remove_file(project.path("prod.yaml")).unwrap();
+    assert_eq!(gate(&project), 0);
+}
+
+#[test]
 fn the_gate_fails_when_it_can_no_longer_render_its_input() {
     let files = [
         ("chart/Chart.yaml", CHART),

@@ -28,6 +28,8 @@ pub struct InitInput {
     pub default_namespace: String,
     /// The definitions of the workloads, by kind and name.
     definitions: HashMap<(Arc<str>, Arc<str>), Vec<Definition>>,
+    /// Whether `init` accepts one of them.
+    has_workloads: bool,
 }
 
 /// A workload in one environment.
@@ -53,6 +55,8 @@ impl InitInput {
         environment: Option<Arc<str>>,
         is_rendered: bool,
     ) {
+        self.has_workloads |= accepts(id);
+
         let key = (id.kind.clone(), id.name.clone());
         self.definitions.entry(key).or_default().push(Definition {
             namespace: id.namespace.clone(),
@@ -114,7 +118,8 @@ impl InitInput {
         filenames + &self.options
     }
 
-    /// The command for a shell, if `init` can fence the lock. Without a workload, the user has to replace `NAME`.
+    /// The command for a shell, if `init` can fence the lock. Without a workload, the user has to replace `NAME`,
+    /// and `MANIFEST` if there are too many paths to repeat.
     pub(crate) fn for_site(
         &self,
         site: &LockSite,
@@ -130,14 +135,12 @@ impl InitInput {
             return Some(format!("{command} --source {source}"));
         }
 
-        let has_workloads = self
-            .definitions
-            .keys()
-            .any(|(kind, _)| KINDS.contains(&&**kind));
-        let input = if has_workloads {
-            self.whole()
-        } else {
+        let input = if !self.has_workloads {
             String::new()
+        } else if self.paths.len() > MAX_PATHS {
+            filename("MANIFEST") + &self.options
+        } else {
+            self.whole()
         };
         Some(format!(
             "fencedlock init deployment/NAME --source {source}{input}"
@@ -151,9 +154,9 @@ fn filename(name: &str) -> String {
 }
 
 /// The finding for an undeclared site, with the command at its end.
-pub(crate) fn finding_with_command(site: &LockSite) -> AuditFinding {
+pub(crate) fn finding_with_command(site: &LockSite, input: &InitInput) -> AuditFinding {
     let mut finding = site.finding();
-    if let Some(command) = InitInput::default().for_site(site, None) {
+    if let Some(command) = input.for_site(site, None) {
         finding.message = format!(
             "{}. {DRILL_FIRST_ADVICE}. To generate the files that fence it, run: {command}",
             finding.message

@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use fencedlock_catalog::systems::Risk;
+
 use super::{
     api::LockApi,
     codebase::FileId,
@@ -48,6 +50,8 @@ pub(super) struct Call {
     /// Whether the fixed text of `name` is only what a helper adds to each of its keys, or a table of locks.
     pub(super) has_open_name: bool,
     pub(super) expiry: Option<Expiry>,
+    /// The risk of a library's call that leaves out an optional expiry.
+    pub(super) risk_without_expiry: Option<Risk>,
     pub(super) label: Option<String>,
     /// The calls inside the helpers that it may reach. The first one determines `api` and `name`.
     pub(super) reaches: Vec<CallId>,

@@ -10,7 +10,7 @@ use super::{
     lexer::SourceText,
     lookup::Reference,
     names,
-    syntax::{LazyRegex, compile, lossy},
+    syntax::{LazyRegex, compile, is_match, lossy},
 };
 
 /// The maximum number of variables that are followed.
@@ -135,17 +135,76 @@ impl SourceText<'_> {
     /// The lease time that a later call passes to the lock that is created at `at`, as with Redisson.
     fn lease_time(&self, at: usize) -> Option<Range<usize>> {
         static ACQUIRE: LazyRegex = LazyLock::new(|| compile(r"(?:(\w+)|\))\s*\.(lock|tryLock)\("));
-        let function = self.functions_around(at).into_iter().next()?;
         let handle = self.assigned_name(at);
-        let mut calls = ACQUIRE
-            .as_ref()?
-            .captures_iter(&self.bare[at..function.body.end.clamp(at, at + 2000)]);
+        let mut calls = ACQUIRE.as_ref()?.captures_iter(self.rest_of_function(at)?);
         let found = calls.find(|call| call.get(1).map(|name| lossy(name.as_bytes())) == handle)?;
         let arguments = self.split(self.argument_list(at + found.get(2)?.end())?, b',');
         match (&found[2], &arguments[..]) {
             (b"lock", [time, unit]) | (b"tryLock", [_, time, unit]) => Some(time.start..unit.end),
             _ => None,
         }
+    }
+
+    /// The expression that sets the expiry of a library's call with these `arguments`, and its default unit.
+    fn expiry_argument(
+        &self,
+        arguments: &Range<usize>,
+        pattern: &SourcePattern,
+    ) -> Option<(Range<usize>, f64)> {
+        static OPTION: LazyRegex = LazyLock::new(|| {
+            compile(
+                r#"(?i)\b(?:(px|lockDuration|lockLifetime)|ex|expires_in|unique_for|lock_ttl|WithExpiry)["']?\s*(?:=>|[=:,(])"#,
+            )
+        });
+
+        let option = OPTION
+            .as_ref()?
+            .captures(&self.code[arguments.clone()])
+            .and_then(|found| {
+                let unit = if found.get(1).is_some() {
+                    MILLISECOND
+                } else {
+                    SECOND
+                };
+                Some((self.expression(arguments.start + found.get(0)?.end()), unit))
+            });
+
+        option
+            .or_else(|| Some((self.argument(arguments, &pattern.seconds)?, SECOND)))
+            .or_else(|| {
+                Some((
+                    self.argument(arguments, &pattern.milliseconds)?,
+                    MILLISECOND,
+                ))
+            })
+            .or_else(|| Some((self.lease_time(arguments.end)?, SECOND)))
+    }
+
+    /// Whether a library's call sets an expiry, even one whose value is unknown.
+    pub(super) fn sets_expiry(&self, arguments: &Range<usize>, pattern: &SourcePattern) -> bool {
+        // An option of `SET` can be at the position of the expiry.
+        static NO_EXPIRY: LazyRegex = LazyLock::new(|| {
+            compile(r"\A\s*(?:None|nil|null|0|-1)L?\s*(?:,|\z)|(?i:\bnx\b)|NotExists|SET_IF_ABSENT")
+        });
+        static OTHER_OPTION: LazyRegex = LazyLock::new(|| {
+            compile(r"(?i)\b(?:ttl|expir\w*|[ep]xat)\s*[=:(]\s*[^\sn]|Expiration\.")
+        });
+        static EXPIRE_COMMAND: LazyRegex =
+            LazyLock::new(|| compile(r"(?i)(?:\.|->|::)(?:p|key)?expire(?:at|async)?\b"));
+
+        let argument = self.expiry_argument(arguments, pattern);
+        let is_passed = argument.is_some_and(|(value, _)| !is_match(&NO_EXPIRY, &self.code[value]));
+
+        let rest = self.rest_of_function(arguments.end).unwrap_or_default();
+        is_passed
+            || is_match(&OTHER_OPTION, &self.bare[arguments.clone()])
+            || is_match(&EXPIRE_COMMAND, rest)
+    }
+
+    /// The code from `at` to the end of its function, up to a limit.
+    fn rest_of_function(&self, at: usize) -> Option<&[u8]> {
+        let function = self.functions_around(at).into_iter().next()?;
+        Some(&self.bare[at..function.body.end.clamp(at, at + 2000)])
     }
 }
 
@@ -157,34 +216,8 @@ impl Codebase<'_> {
         arguments: &Range<usize>,
         pattern: &SourcePattern,
     ) -> Option<Expiry> {
-        static OPTION: LazyRegex = LazyLock::new(|| {
-            compile(
-                r#"(?i)\b(?:(px|lockDuration|lockLifetime)|ex|expires_in|unique_for|lock_ttl|WithExpiry)["']?\s*(?:=>|[=:,(])"#,
-            )
-        });
-
         let text = self.text(file);
-        let option = OPTION
-            .as_ref()?
-            .captures(&text.code[arguments.clone()])
-            .and_then(|found| {
-                let unit = if found.get(1).is_some() {
-                    MILLISECOND
-                } else {
-                    SECOND
-                };
-                Some((text.expression(arguments.start + found.get(0)?.end()), unit))
-            });
-
-        let (value, default_unit) = option
-            .or_else(|| Some((text.argument(arguments, &pattern.seconds)?, SECOND)))
-            .or_else(|| {
-                Some((
-                    text.argument(arguments, &pattern.milliseconds)?,
-                    MILLISECOND,
-                ))
-            })
-            .or_else(|| Some((text.lease_time(arguments.end)?, SECOND)))?;
+        let (value, default_unit) = text.expiry_argument(arguments, pattern)?;
 
         Some(Expiry {
             default_unit: Some(default_unit),

@@ -8,7 +8,7 @@ use fencedlock_catalog::{
         object::{LocatedFinding, ObjectId, SourceLocation},
         suppress::{self, Suppression},
     },
-    systems::Language,
+    systems::{Language, Risk},
 };
 
 use super::{
@@ -85,6 +85,8 @@ pub struct LockSite {
     pub function: Option<String>,
     /// The time after which the lock expires, if the code shows it.
     pub expiry: Option<Duration>,
+    /// The risk that a baseline accepts. It is lower than the library's if the call leaves out an optional expiry.
+    pub reviewed_risk: Risk,
     /// The reason why the lock excludes nobody, with the fix.
     pub fault: Option<String>,
     pub clients: StoreClients,
@@ -115,6 +117,11 @@ impl LockSite {
         matches!(self.subject, Subject::Name(_))
     }
 
+    /// Whether only `wrappers` shows that the called function takes a lock.
+    pub const fn lacks_helper(&self) -> bool {
+        self.wrapper.is_none() && self.is_confirmed
+    }
+
     /// Whether this may be the lock with another identity, if the audit lacks the files with its constants or its helper.
     pub fn may_be(&self, identity: &str) -> bool {
         let (store, mut rest) = identity.split_once([':', '@']).unwrap_or_default();
@@ -126,8 +133,7 @@ impl LockSite {
             return true;
         };
 
-        let is_incomplete =
-            name.contains('{') || !has_store || self.wrapper.is_none() && self.is_confirmed;
+        let is_incomplete = name.contains('{') || !has_store || self.lacks_helper();
         let mut texts = name.split(['{', '}']).step_by(2);
         is_incomplete
             && texts.all(|text| {

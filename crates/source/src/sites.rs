@@ -108,6 +108,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         let builder = origin.map(|id| &self.calls[id]).filter(builds_it);
         let identifying = builder.unwrap_or(call);
 
+        let expiry = call.expiry.as_ref().and_then(Expiry::duration);
         let needs_other_files = reached.iter().any(|id| self.calls[*id].file != call.file)
             || has_name && !self.spells_name(call);
 
@@ -138,7 +139,11 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
                 .and_then(|id| Some(self.calls[*id].helper.as_ref()?.name.clone())),
             name: call.name.show(),
             function: text.function_name(call.end),
-            expiry: call.expiry.as_ref().and_then(Expiry::duration),
+            expiry,
+            reviewed_risk: library
+                .risk_without_expiry
+                .filter(|_| expiry.is_none() && call.api.risk == library.api.risk)
+                .unwrap_or(call.api.risk),
             fault: self.faults.of(library, &call.name, self.projects),
             clients: self.clients(call),
             own,

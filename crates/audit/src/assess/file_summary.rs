@@ -18,6 +18,8 @@ pub struct FileSummary {
     pub(crate) skipped: Vec<Unread>,
     /// Input that could not be read, and has no finding.
     pub(crate) failed: Vec<Unread>,
+    /// The single source files that Git ignores. They are reported only if they had a lock for the baseline.
+    pub(crate) ignored: Vec<Unread>,
 }
 
 /// The amount of input that was read.

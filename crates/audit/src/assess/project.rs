@@ -128,7 +128,12 @@ impl Project {
         let unused = unused_suppressions::find(&self.suppressions, &result.findings);
         result.findings.extend(unused);
 
-        record_source_findings(&mut result.findings, &result.source, options.now);
+        record_source_findings(
+            &mut result.findings,
+            &result.source,
+            &result.init_input,
+            options.now,
+        );
         if let Some(baseline) = &mut options.baseline {
             compare_files(baseline, &mut result);
             baseline.rename_findings(
@@ -185,7 +190,8 @@ impl Project {
 /// Reports the files that are no longer read, and brings the baseline's entries for source code to the present locks.
 fn compare_files(baseline: &mut Baseline, result: &mut Assessment) {
     let unread = since_baseline::unread_files(baseline, &result.files);
-    result.findings.extend(unread);
+    let values = since_baseline::unread_values(baseline, &result.environments);
+    result.findings.extend(unread.into_iter().chain(values));
 
     let tests = result.files.test_files();
     let ambiguous = source_entries::identify(baseline, &result.source, &tests).into_iter();
@@ -199,6 +205,7 @@ fn compare_files(baseline: &mut Baseline, result: &mut Assessment) {
 fn record_source_findings(
     recorded: &mut Vec<LocatedFinding>,
     source: &SourceLocks,
+    init_input: &InitInput,
     now: Timestamp,
 ) {
     let mut faulty = HashSet::new();
@@ -207,7 +214,7 @@ fn record_source_findings(
         let (suppressions, invalid) = &site.suppressions;
 
         let undeclared =
-            (is_site && site.declared_by.is_none()).then(|| finding_with_command(site));
+            (is_site && site.declared_by.is_none()).then(|| finding_with_command(site, init_input));
         let fault = site
             .fault_finding()
             .filter(|_| is_site && faulty.insert(&site.id));

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use fencedlock_catalog::{
     findings::{
         Severity, catalogue,
-        object::{FindingExemption, LocatedFinding, ObjectId},
+        object::{FindingExemption, LocatedFinding, ObjectId, SourceLocation},
     },
     systems::Risk,
 };
@@ -14,7 +14,7 @@ use super::{
     assessment::Assessment,
     file_summary::{FileSummary, Unread, UnreadKind},
 };
-use crate::baseline::{Baseline, BaselineEntry};
+use crate::baseline::{Baseline, BaselineEntry, Environments};
 
 const NOT_LISTED: &str =
     "The baseline does not list it as unread: make it readable, or accept it with --write-baseline";
@@ -53,7 +53,7 @@ pub(super) fn unread_files(baseline: &Baseline, files: &FileSummary) -> Vec<Loca
         ) && with_locks.contains(&unread.place.file)
     };
 
-    let skipped = files.skipped.iter().filter(had_lock);
+    let skipped = files.skipped.iter().chain(&files.ignored).filter(had_lock);
     skipped
         .chain(&files.failed)
         .filter(|unread| !is_listed(unread))
@@ -61,6 +61,26 @@ pub(super) fn unread_files(baseline: &Baseline, files: &FileSummary) -> Vec<Loca
             object: ObjectId::default(),
             place: place.clone(),
             finding: catalogue::UNREAD_SINCE_BASELINE.finds("", format!("{reason}. {NOT_LISTED}")),
+            excused: None,
+        })
+        .collect()
+}
+
+/// Reports the values files that a chart was rendered with for the baseline, and is now rendered without.
+pub(super) fn unread_values(baseline: &Baseline, current: &Environments) -> Vec<LocatedFinding> {
+    let message = "the chart was rendered with these values for the baseline, and now is not: pass them with \
+                   --values, list them under charts in .fencedlock.yaml, or accept that with --write-baseline";
+
+    let files = baseline.dropped_values(current).into_iter();
+    files
+        .map(|file| LocatedFinding {
+            object: ObjectId::default(),
+            place: SourceLocation {
+                file: file.into(),
+                line: 1,
+                context: None,
+            },
+            finding: catalogue::UNREAD_SINCE_BASELINE.finds("", message),
             excused: None,
         })
         .collect()
@@ -82,9 +102,10 @@ pub(super) fn lower_helpers_of_removed_locks(baseline: &Baseline, result: &mut A
 pub(super) fn reopen_riskier_locks(baseline: &Baseline, result: &mut Assessment) {
     let sites = result.source.sites.iter();
     let changes: HashMap<_, _> = sites
+        .filter(|site| !(baseline.is_partial && site.lacks_helper()))
         .filter_map(|site| {
             let recorded = baseline.source_locks.get(&site.id)?.risk;
-            Some((&site.id, new_risk(recorded, site.api.risk)?))
+            Some((&site.id, new_risk(recorded, site.reviewed_risk)?))
         })
         .collect();
 

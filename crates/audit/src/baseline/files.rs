@@ -1,14 +1,17 @@
 //! Relates the paths in a baseline to those of an audit that runs in another directory or reads fewer paths.
 
 use std::{
-    collections::HashSet,
+    collections::{BTreeSet, HashSet},
     env, fs,
     path::{Path, PathBuf},
 };
 
 use fencedlock_core::util::digest;
 
-use super::{environments::inputs_of, format::Baseline};
+use super::{
+    environments::{Environments, inputs_of},
+    format::Baseline,
+};
 use crate::manifests::repository_root;
 
 impl Baseline {
@@ -30,6 +33,23 @@ impl Baseline {
             Some(path) => fs::canonicalize(current).is_ok_and(|current| current == path),
             None => recorded == current,
         }
+    }
+
+    /// The recorded values files that still exist and are no longer used, although their chart is rendered.
+    pub(crate) fn dropped_values(&self, current: &Environments) -> BTreeSet<&str> {
+        let inputs = current.names.iter().map(|name| inputs_of(name));
+        let used: HashSet<_> = inputs
+            .flat_map(|(chart, files)| files.into_iter().chain([chart]))
+            .flat_map(fs::canonicalize)
+            .collect();
+        let is_used = |recorded: &str| self.resolve(recorded).map(|path| used.contains(&path));
+
+        let recorded = self.values.keys().map(|name| inputs_of(name));
+        recorded
+            .filter(|(chart, _)| is_used(chart) == Some(true))
+            .flat_map(|(_, files)| files)
+            .filter(|file| is_used(file) == Some(false))
+            .collect()
     }
 
     /// The canonical form of a recorded path, if it still exists.

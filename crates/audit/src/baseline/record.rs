@@ -38,11 +38,12 @@ impl Baseline {
             .any(|own| own.environment.is_some())
         {
             baseline.environments.clone_from(&environments.names);
-            let names = environments.names.iter();
-            baseline.values = names
-                .filter_map(|name| Some((name.clone(), values_digest(name)?)))
-                .collect();
         }
+
+        let names = environments.names.iter();
+        baseline.values = names
+            .filter_map(|name| Some((name.clone(), values_digest(name)?)))
+            .collect();
 
         baseline
     }
@@ -70,6 +71,7 @@ impl Baseline {
     pub(crate) fn record_directory(&mut self) {
         let has_paths = !self.paths.is_empty()
             || !self.unread.is_empty()
+            || !self.values.is_empty()
             || self.findings.iter().any(|own| own.environment.is_some());
         self.directory = has_paths.then(current_directory).flatten();
     }

@@ -19,7 +19,7 @@ impl Baseline {
         }
 
         for site in sites {
-            let risk = site.api.risk;
+            let risk = site.reviewed_risk;
             let lock = self
                 .source_locks
                 .entry(site.id.clone())

@@ -39,6 +39,8 @@ pub enum ChunkContent {
     OtherFile(PathBuf),
     /// A file that the caller would select, but not in its directory. The path is below the given directory.
     SkippedFile(PathBuf),
+    /// A file that would be selected if Git did not ignore it.
+    IgnoredFile,
     /// A file or document beyond a size limit: its first bytes, and a message that names the limit.
     TooLarge(Vec<u8>, String),
     /// The reason why a directory was not read.

@@ -437,9 +437,12 @@ impl<'a> Walk<'a> {
             below.to_owned()
         };
 
-        if (self.selection.other_files)(&name, origin) && is_own() {
+        let is_selected = (self.selection.other_files)(&name, origin);
+        if is_selected && is_own() {
             self.empty.remove(root);
             self.send(file, ChunkContent::OtherFile(file.to_owned()), origin);
+        } else if is_selected && foreign.is_none() {
+            self.send(file, ChunkContent::IgnoredFile, origin);
         } else if name
             .file_name()
             .is_some_and(|name| (self.selection.other_files)(Path::new(name), origin))

@@ -83,6 +83,7 @@ pub(crate) struct Extracted {
     pub(super) deployed_paths: Vec<(String, SourceLocation)>,
     pub(super) skipped: Vec<Unread>,
     pub(super) failed: Vec<Unread>,
+    pub(super) ignored: Option<Unread>,
     pub(super) suppressions: Vec<Annotation>,
     /// Whether there was a Kubernetes object, related to locks or not.
     pub(super) has_objects: bool,
@@ -134,6 +135,10 @@ impl Extracted {
             ChunkContent::SkippedFile(path) => {
                 extracted.is_in_test_directory =
                     files::is_in_test_directory(path) && !files::is_vendored(path);
+            }
+            ChunkContent::IgnoredFile => {
+                let reason = "Git ignores it, so it was not searched".to_owned();
+                extracted.ignored = Some(unread(chunk, UnreadKind::SourceFile, reason));
             }
             ChunkContent::OtherFile(_) => {}
         }

@@ -201,6 +201,7 @@ impl Gathered {
             .extend(extracted.deployed_paths);
         self.summary.skipped.extend(extracted.skipped);
         self.summary.failed.extend(extracted.failed);
+        self.summary.ignored.extend(extracted.ignored);
         self.suppressions.extend(extracted.suppressions);
         self.manifest_files
             .extend(extracted.has_objects.then(|| name.clone()));

@@ -140,6 +140,8 @@ pub struct SourcePattern {
     pub token: Option<TokenKind>,
     /// The way in which an owner can lose the lock. Defaults to the usual one for the store.
     pub risk: Option<Risk>,
+    /// The risk of a call that passes no expiry, if the library has no default one. Only baselines use it.
+    pub risk_without_expiry: Option<Risk>,
     /// Whether the pattern relies on naming conventions. Other patterns take precedence.
     #[serde(default)]
     pub likely: bool,

@@ -99,6 +99,9 @@ impl Resolver<'_> {
         let expiry = expires
             .then(|| self.codebase.expiry(file, arguments, definition))
             .flatten();
+        let risk_without_expiry = definition
+            .risk_without_expiry
+            .filter(|_| expires && !text.sets_expiry(arguments, definition));
 
         let call = self.call(file, *end, arguments, pattern.api.clone(), certainty, name);
         // A table with a column of names has a lock for each of them.
@@ -109,6 +112,7 @@ impl Resolver<'_> {
             overrides,
             has_open_name,
             expiry,
+            risk_without_expiry,
             label,
             ..call
         });

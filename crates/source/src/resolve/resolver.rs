@@ -130,6 +130,7 @@ impl<'a> Resolver<'a> {
             overrides: Vec::new(),
             has_open_name: false,
             expiry: None,
+            risk_without_expiry: None,
             label: None,
             reaches: Vec::new(),
             helper: None,

@@ -7,6 +7,7 @@ source:
   name: [name, 1]
   seconds: [seconds, 2]
   lock: cache
+  riskWithoutExpiry: NoExpiry
   token: RandomOwnerId
 - languages: [Php]
   call: '->lock\('
@@ -15,6 +16,7 @@ source:
   name: [name, 1]
   seconds: [seconds, 2]
   lock: cache
+  riskWithoutExpiry: NoExpiry
   token: RandomOwnerId
 - languages: [Php]
   call: '(?i:cache)(?:::|->)add\('

@@ -19,6 +19,7 @@ source:
   name: [name, key, 1]
   seconds: [timeout, 2]
   lock: Redis
+  riskWithoutExpiry: NoExpiry
   token: RandomOwnerId
 - languages: [Python]
   call: '\b(?:r|rc|rdb|db)\.lock\('
@@ -27,6 +28,7 @@ source:
   name: [name, 1]
   seconds: [timeout, 2]
   lock: Redis
+  riskWithoutExpiry: NoExpiry
   token: RandomOwnerId
 - languages: [Python]
   call: '\bLock\('
@@ -35,6 +37,7 @@ source:
   name: [name, 2]
   seconds: [timeout, expire, 3]
   lock: Redis
+  riskWithoutExpiry: NoExpiry
   token: RandomOwnerId
 - languages: [Python]
   call: '\.lock\('
@@ -43,6 +46,7 @@ source:
   name: [name, key, 1]
   seconds: [timeout, 2]
   lock: Redis
+  riskWithoutExpiry: NoExpiry
   token: RandomOwnerId
 examples:
 - finds: ["2: Redis report:{day}", "3: Redis import", "4: Redis sweep"]

@@ -7,6 +7,7 @@ source:
   name: [1]
   seconds: [3]
   lock: Redis
+  riskWithoutExpiry: NoExpiry
   needsLockWord: true
   likely: true
 - call: '(?:\.|->|::)(?:set|Set|SetArgs|set_options|StringSet|StringSetAsync|write)\b'
@@ -14,6 +15,7 @@ source:
   name: [1]
   seconds: [3]
   lock: Redis
+  riskWithoutExpiry: NoExpiry
   needsLockWord: true
   likely: true
 - languages: [CSharp]

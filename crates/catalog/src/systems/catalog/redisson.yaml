@@ -12,6 +12,7 @@ source:
   call: '\.getFencedLock\('
   name: [1]
   lock: Redis
+  riskWithoutExpiry: Renewed
   # It has a counter, but a failover reissues its values.
   token: RandomOwnerId
 - languages: [Java]
@@ -20,6 +21,7 @@ source:
   arguments: '\S'
   name: [1]
   lock: Redis
+  riskWithoutExpiry: Renewed
   token: RandomOwnerId
 - languages: [Java]
   call: '\.get(?:Fair|ReadWrite|Spin)?Lock\('
@@ -27,6 +29,7 @@ source:
   arguments: '\S'
   name: [1]
   lock: Redis
+  riskWithoutExpiry: Renewed
   token: RandomOwnerId
 examples:
 - finds: ["Deployment basket: Redis ?"]
