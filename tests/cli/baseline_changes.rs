@@ -258,6 +258,18 @@ fn a_file_that_is_no_longer_read_fails_until_the_baseline_lists_it() {
 }
 
 #[test]
+fn a_folder_that_became_a_link_fails_only_if_its_target_is_not_read() {
+    for (target, expected) in [("../outside", 1), ("moved", 0)] {
+        let project = Project::new(&[("jobs/a.py", BILLING)]);
+        project.write_baseline();
+
+        fs::rename(project.path("jobs"), project.path(target)).unwrap();
+        project.link("jobs", target);
+        assert_eq!(gate(&project).code, expected, "{target}");
+    }
+}
+
+#[test]
 fn new_files_that_the_audit_skips_on_purpose_pass() {
     let project = Project::new(&[("a.py", BILLING)]);
     project.write_baseline();

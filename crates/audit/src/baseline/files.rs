@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeSet, HashSet},
     env, fs,
-    path::{Path, PathBuf},
+    path::{Path, PathBuf, absolute},
 };
 
 use fencedlock_core::util::digest;
@@ -92,23 +92,46 @@ impl Baseline {
     }
 }
 
-/// Files and directories, however their paths are written.
-pub(crate) struct PathSet(HashSet<PathBuf>);
+/// Files and the directories above them, however their paths are written.
+pub(crate) struct PathSet {
+    paths: HashSet<PathBuf>,
+    /// The canonical directory in which the baseline was written.
+    root: PathBuf,
+}
 
 impl PathSet {
-    pub(super) fn with_ancestors(canonical: impl Iterator<Item = PathBuf>) -> Self {
+    pub(super) fn with_ancestors<'a>(
+        baseline: &Baseline,
+        recorded: impl Iterator<Item = &'a String>,
+    ) -> Self {
+        let root = baseline.written_in.clone();
+        let root = root.or_else(|| env::current_dir().ok()).unwrap_or_default();
+
         let mut paths = HashSet::new();
-        for path in canonical {
-            paths.extend(path.ancestors().map(Path::to_owned));
+        for file in recorded {
+            // The two differ if a part of the path has become a symbolic link.
+            for path in baseline.resolve(file).into_iter().chain([root.join(file)]) {
+                paths.extend(path.ancestors().map(Path::to_owned));
+            }
         }
-        Self(paths)
+        Self { paths, root }
     }
 
-    /// False for a symbolic link, whose target is read under its own name.
+    /// A symbolic link counts only if it has replaced one of the paths, and leads outside. Any other target is read
+    /// under its own name.
     pub(crate) fn contains(&self, path: &str) -> bool {
-        !self.0.is_empty()
-            && !Path::new(path).is_symlink()
-            && fs::canonicalize(path).is_ok_and(|path| self.0.contains(&path))
+        if self.paths.is_empty() {
+            return false;
+        }
+        let (Ok(location), Ok(target)) = (absolute(path), fs::canonicalize(path)) else {
+            return false;
+        };
+
+        if location.is_symlink() {
+            self.paths.contains(&location) && !target.starts_with(&self.root)
+        } else {
+            self.paths.contains(&target)
+        }
     }
 }
 

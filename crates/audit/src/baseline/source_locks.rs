@@ -104,11 +104,11 @@ impl Baseline {
             })
     }
 
-    /// The canonical paths of the files that had a lock or a helper, and of the directories above them.
+    /// The files that had a lock or a helper, and the directories above them.
     pub(crate) fn places_with_locks(&self) -> PathSet {
         let of_sites = self.source_locks.values().flat_map(|lock| &lock.files);
         let files: BTreeSet<_> = of_sites.chain(self.helpers.keys()).collect();
-        PathSet::with_ancestors(files.into_iter().filter_map(|file| self.resolve(file)))
+        PathSet::with_ancestors(self, files.into_iter())
     }
 
     fn is_in_file(&self, lock: &SourceLock, site: &LockSite) -> bool {
