@@ -288,8 +288,8 @@ spec:
                           rule: self.matches('^([^{}]|\\{(workItem|lock|namespace)\\})*$')
                       ttl:
                         description: >-
-                          How long the receiver retains a key, such as `24h`. By default, it is taken to
-                          retain keys indefinitely.
+                          How long the receiver retains a key, such as `24h`. `fencedlock ledger print`
+                          requires it.
                         maxLength: 32
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string
