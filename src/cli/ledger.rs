@@ -16,10 +16,9 @@ use fencedlock_core::{
     api::{Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec},
     util::text::{printable, shorten},
 };
-use fencedlock_postgres::ledger::read::{LedgerReader, Operation, OperationFilter};
+use fencedlock_postgres::ledger::read::{AttemptState, LedgerReader, Operation, OperationFilter};
 use fencedlock_rules::conditions::ledger::unknown_after;
 use fencedlock_store::StoreError;
-use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
 use super::{
@@ -373,29 +372,6 @@ fn cell(text: Option<&str>) -> String {
     text.map_or_else(|| "-".to_owned(), |text| printable(&shorten(text, 60)))
 }
 
-/// Whether the attempt was last sent at least `age` ago. False if the ledger's listing does not show that.
-async fn is_older_than(
-    reader: &LedgerReader,
-    args: &Settle,
-    age: Duration,
-) -> Result<bool, Failure> {
-    let (operations, _) = reader
-        .operations(OperationFilter::Open)
-        .await
-        .map_err(|error| ledger_error(&error))?;
-
-    let sent_at = operations
-        .iter()
-        .find(|operation| {
-            operation.work_item == args.work_item && operation.attempt == args.attempt
-        })
-        .and_then(|operation| operation.sent_at.as_deref()?.parse::<Timestamp>().ok());
-    Ok(sent_at.is_some_and(|sent_at| {
-        Duration::try_from(Timestamp::now().duration_since(sent_at))
-            .is_ok_and(|elapsed| elapsed >= age)
-    }))
-}
-
 async fn settle(args: &Settle) -> Result<u8, Failure> {
     let OpenLedger {
         reader,
@@ -408,7 +384,12 @@ async fn settle(args: &Settle) -> Result<u8, Failure> {
         .state_of(&args.work_item, args.attempt)
         .await
         .map_err(|error| ledger_error(&error))?;
-    let Some((state, epoch)) = state else {
+    let Some(AttemptState {
+        state,
+        epoch,
+        since_sent,
+    }) = state
+    else {
         return Err(Failure::Other(format!(
             "there is no {subject}: see fencedlock ledger list {} --all",
             args.target.lock
@@ -425,7 +406,7 @@ async fn settle(args: &Settle) -> Result<u8, Failure> {
 
     if needs_check
         && let Some(patience) = external_patience
-        && !is_older_than(&reader, args, patience).await?
+        && since_sent.is_none_or(|age| age < patience)
     {
         return Err(Failure::Other(format!(
             "{subject} is younger than the ledger's unknownAfter, so its owner may still be sending it: wait \

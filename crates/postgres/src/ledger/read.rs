@@ -60,6 +60,17 @@ pub enum OperationFilter {
     All,
 }
 
+/// What shows whether an attempt may still be under way.
+#[derive(Debug)]
+pub struct AttemptState {
+    /// The state's name in the ledger, such as `sent`.
+    pub state: String,
+    /// The epoch of the attempt's owner.
+    pub epoch: i64,
+    /// The time since it was last sent, by the database's clock. `None` if it never was, or that clock went back.
+    pub since_sent: Option<Duration>,
+}
+
 /// A session with a ledger's database.
 pub struct LedgerReader {
     session: Session,
@@ -191,7 +202,7 @@ impl LedgerReader {
         Ok((all, has_more))
     }
 
-    /// Returns the state and epoch of an attempt, if it exists.
+    /// Returns the state of an attempt, if it exists.
     ///
     /// # Errors
     /// When the ledger does not exist or the role may not read it.
@@ -199,16 +210,23 @@ impl LedgerReader {
         &self,
         work_item: &str,
         attempt: i32,
-    ) -> Result<Option<(String, i64)>, StoreError> {
+    ) -> Result<Option<AttemptState>, StoreError> {
         let sql = format!(
-            "select state, epoch from {} where work_item = $1 and attempt = $2",
+            "select state, epoch, extract(epoch from clock_timestamp() - sent_at)::float8 as age \
+             from {} where work_item = $1 and attempt = $2",
             self.location.object("_operations")
         );
         let row = self
             .session
             .query_opt(&sql, &[&work_item, &attempt])
             .await?;
-        Ok(row.map(|row| (row.get("state"), row.get("epoch"))))
+        Ok(row.map(|row| AttemptState {
+            state: row.get("state"),
+            epoch: row.get("epoch"),
+            since_sent: row
+                .get::<_, Option<f64>>("age")
+                .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
+        }))
     }
 
     /// Records a manual settlement of an attempt. The latest settlement applies; earlier ones are kept as
