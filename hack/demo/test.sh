@@ -72,7 +72,7 @@ grep -m 1 -A 1 '^NAME ' "$tmp/out1" | grep -Eq '^payouts-\w+ +Unclassified' || f
 for row in 'payouts-\w+ +CorrectnessCritical +Unenforced' '^error\[critical-lock-without-boundary\]' \
   'cache-rebuild +EfficiencyOnly +NotRequired' 'card-charges +CorrectnessCritical +RiskAccepted' \
   'ledger-import +CorrectnessCritical +Unproven +No +Observing' '1\. SecretForbidden at write boundary ledger-db' \
-  '^kubectl create rolebinding .*--serviceaccount=fencedlock:fencedlock' 'ledger-db +ledger-import +Postgres +Enforce +Proven' \
+  '^kubectl --kubeconfig \S+ --context demo create rolebinding .*--serviceaccount=fencedlock:fencedlock' 'ledger-db +ledger-import +Postgres +Enforce +Proven' \
   'ledger-import +CorrectnessCritical +Enforced +Yes +1 +[0-9]+s' 'statement 7 \| worker-b' \
   'worker-a: ERROR: +fencedlock: demo/ledger-import=1@worker-a does not own the lock' 'WritesRefused +ledger-db +1 write was refused' \
   'coupon-redlock .* Unenforced +No +TokenNotOrdered' 'dunning-mail .* Unenforced +No +CannotEnforce' '^The data is protected: ' \
