@@ -10,7 +10,7 @@
 set -eu
 namespace=NAMESPACE secret=SECRET role=ROLE default_role=DEFAULT_ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
-psql='psql --no-psqlrc --no-password --quiet --tuples-only --no-align --set ON_ERROR_STOP=1'
+psql='psql --no-psqlrc --no-password --quiet --tuples-only --no-align --pset pager=off --set ON_ERROR_STOP=1'
 sql() { $psql --dbname "$administrator" "$@"; }
 die() { echo "database.sh: $*" >&2; exit 1; }
 schemes='postgres[ql]*'
@@ -50,6 +50,7 @@ move_password_to_environment() {
   while [ -n "$rest" ]; do
     parameter=${rest%%&*} rest=${rest#*&}
     case $parameter in
+      sslpassword=*) die "psql would show sslpassword in its arguments: move it from FENCEDLOCK_DATABASE_URL to a service file, and set PGSERVICE" ;;
       password=*) given=${parameter#*=} ;;
       *) administrator=$administrator$separator$parameter separator='&' ;;
     esac
@@ -98,7 +99,7 @@ apply_roles_with_password() {
   messages=$(printf '%s\n' 'begin;' "$roles" "set local password_encryption = 'scram-sha-256';" "\\password \"$role\"" "$password" "$password" 'commit;' |
     without_terminal env LC_ALL=C $psql --dbname "$administrator" --file - 2>&1) || failed=yes
   printf '%s\n' "$messages" | sed -e 's/^Enter new password[^:]*: *//' -e 's/^Enter it again: *//' -e '/^$/d' >&2
-  [ -z "$failed" ] || die "no password was set, and no login was stored. If the server accepts passwords only as text, set PLAIN_PASSWORD=yes"
+  [ -z "$failed" ] || die "no password was set, and no login was stored. Only if the error above says that the server rejects hashed passwords, set PLAIN_PASSWORD=yes"
 }
 
 address=${1:?name the primary as HOST:PORT}
