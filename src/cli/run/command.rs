@@ -47,7 +47,8 @@ const OBSERVER_POLL: Duration = Duration::from_millis(100);
         type Redis enforces the lock, REDIS_URL logs in as the owner, and FENCEDLOCK_REDIS_USERNAME and \
         FENCEDLOCK_REDIS_PASSWORD contain its credentials.\n\n\
         Exit codes: the command's own (128 + N if signal N ended it); 122 the operator did not respond; \
-        123 the lock was lost, and the command was stopped; 124 the lock was not granted in time; \
+        123 the command was stopped, because the lock was lost or began to be enforced; \
+        124 the lock was not granted in time; \
         125 fencedlock failed; 126 the command could not be started; 127 the command was not found."
 )]
 pub(crate) struct Args {
