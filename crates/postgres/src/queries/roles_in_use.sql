@@ -18,4 +18,6 @@ select (select min(name) from uses where is_writer and (is_direct or login not i
        (select min(name) from uses where not is_writer) as exempt_now,
        (select min(name) from role where (name = any($2) or oid = 10) and hash = pg_sequence_last_value($5::text::regclass)) as exempt_recorded,
        -- NULL: no writer is recorded.
-       pg_sequence_last_value($4::text::regclass) in (select hash from role where name = any($1) union all select 0) as is_recorded_writer_listed
+       recorded.writer in (select hash from role where name = any($1) union all select 0) as is_recorded_writer_listed
+  -- This sequence is locked before the other two, because pg_restore --clean drops it first. Another order can deadlock the restore.
+  from (select pg_sequence_last_value($4::text::regclass) offset 0) as recorded(writer)

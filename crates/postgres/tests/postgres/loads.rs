@@ -7,7 +7,11 @@ use std::{
 
 use fencedlock_rules::SetupFault;
 use fencedlock_store::restore::GuardHistory;
-use fencedlock_test_servers::{FindingsExt, postgres::is_proven};
+use fencedlock_test_servers::{
+    FindingsExt,
+    postgres::{connect, is_proven},
+};
+use fencedlock_testkit::eventually;
 use serde_json::json;
 
 use crate::locks::{KINDS, Kind, Lock, activate, output, server};
@@ -243,6 +247,38 @@ async fn pg_restore_loads_a_dump_with_each_of_its_options() {
         restoring.await.unwrap();
         assert_restored(&lock, &former, &format!("{options:?}")).await;
     }
+}
+
+#[tokio::test]
+async fn a_proof_that_waits_for_a_restore_holds_none_of_the_sequences_that_it_drops_next() {
+    let (lock, _) = guarded(Kind::Keys, &["t", "u"]).await;
+    let sequence = "select oid::regclass::text from pg_class where relname ~ '_writer_seen$' and relname !~ 'canary'";
+    let sequence = lock.world.admin(sequence).await;
+
+    // Of the guard's sequences, `pg_restore --clean --single-transaction` drops this one first.
+    let restore = connect(&server().url("postgres", &lock.world.db.name)).await;
+    let first_drop = format!("begin; drop sequence {sequence}");
+    restore.batch_execute(&first_drop).await.unwrap();
+
+    let held = format!(
+        "select count(own.pid) from pg_locks waiting left join pg_locks own on own.pid = waiting.pid and own.granted \
+         and own.relation in (select seqrelid from pg_sequence) \
+         where not waiting.granted and waiting.relation = '{sequence}'::regclass \
+         and waiting.database = (select oid from pg_database where datname = current_database()) having count(*) > 0"
+    );
+    let proofs = async {
+        loop {
+            operate(&lock, GuardHistory::Installed).await;
+        }
+    };
+    let waiting = eventually("a proof that waits", async || {
+        let rows = lock.world.db.admin.query(&held, &[]).await.unwrap();
+        rows.first().is_some_and(|row| {
+            assert_eq!(row.get::<_, i64>(0), 0);
+            true
+        })
+    });
+    tokio::select! { () = proofs => {}, () = waiting => {} }
 }
 
 #[tokio::test]
