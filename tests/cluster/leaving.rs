@@ -522,7 +522,8 @@ async fn a_deletion_that_no_operator_saw_opens_nothing_and_is_reported() {
     let operator = lab.operator_with_short_timers().await;
     until_orphans(&operator, 1).await;
     remove_guard(&lab, &db.url("postgres"), &[]);
-    let command = finding.split_once("kubectl ").unwrap().1;
+    // An administrator runs the command, without the auditor's kubeconfig.
+    let command = finding.split_once("--context envtest ").unwrap().1;
     lab.plane.kubectl(
         &command
             .split(' ')
