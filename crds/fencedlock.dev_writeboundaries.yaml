@@ -288,8 +288,8 @@ spec:
                           rule: self.matches('^([^{}]|\\{(workItem|lock|namespace)\\})*$')
                       ttl:
                         description: >-
-                          How long the receiver retains a key, such as `24h`. `fencedlock ledger print`
-                          requires it.
+                          How long the receiver retains a key, such as `24h`. Required with a ledger, by
+                          `fencedlock ledger print`.
                         maxLength: 32
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string

@@ -46,7 +46,7 @@ pub struct IdempotencyKey {
     /// the epoch, because a new owner that repeats the work would get a new key.
     #[schemars(length(min = 1, max = 256))]
     pub template: String,
-    /// How long the receiver retains a key, such as `24h`. `fencedlock ledger print` requires it.
+    /// How long the receiver retains a key, such as `24h`. Required with a ledger, by `fencedlock ledger print`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<ShortDuration>,
 }
