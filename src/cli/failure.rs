@@ -60,6 +60,7 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
 }
 
 /// An invalid `--reason` value.
+#[cfg(feature = "operator")]
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ReasonError {
     #[error("must not be blank")]
@@ -69,6 +70,7 @@ pub(super) enum ReasonError {
 }
 
 /// Parses a `--reason` value: 1 to 1024 characters after trimming.
+#[cfg(feature = "operator")]
 pub(super) fn parse_reason(text: &str) -> Result<String, ReasonError> {
     let text = text.trim();
     match text.chars().count() {
