@@ -98,14 +98,19 @@ impl GuardTemplate {
         } else {
             CLAIM_IS_CURRENT
         };
-        let text = text.replace("@claim_is_current@", is_current);
         let blocker = if function == TAKE {
             "blocker"
         } else {
             "blocker.pid"
         };
 
-        let body = self.fill(&text, &[("@blocker@", blocker.to_owned())]);
+        let body = self.fill(
+            &text,
+            &[
+                ("@claim_is_current@", self.fill(is_current, &[])),
+                ("@blocker@", blocker.to_owned()),
+            ],
+        );
         self.repeating_after_hand_over(function, body)
     }
 
