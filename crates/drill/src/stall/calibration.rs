@@ -12,11 +12,16 @@ use super::{
 use crate::{
     data::{DataTest, Observation},
     inconclusive::{Inconclusive, Reason},
-    relay::{Aim, Landmarks, Message, Vocabulary, marks, sockets},
+    relay::{
+        Aim, Landmarks, Message, Vocabulary, marks,
+        sockets::{self, Connections},
+    },
 };
 
-/// How often the data test is run to see which servers it connects to.
-const CONNECTION_TESTS: usize = 4;
+/// How often the data test is run at most, to see which servers it connects to. Other clients may connect during most runs.
+const CONNECTION_TESTS: usize = 8;
+/// The runs without a new connection that rule a server out. One is not enough, because the kernel's table changes while it is read.
+const QUIET_TESTS: usize = 2;
 
 /// What one undisturbed run of the worker looks like.
 pub(super) struct Calibration {
@@ -346,26 +351,24 @@ async fn check_tested_servers(
     stage: &mut Stage<'_>,
     peers: &BTreeSet<SocketAddr>,
 ) -> Result<(), Inconclusive> {
-    let mut tested = Vec::from_iter(peers.iter().copied());
+    let mut suspects: Vec<_> = peers.iter().map(|server| (*server, 0)).collect();
 
-    // Another client is unlikely to connect during each of these runs.
     for _ in 0..CONNECTION_TESTS {
-        if tested.is_empty() {
+        if suspects.is_empty() {
             return Ok(());
         }
-        let before = sockets::connections();
+        let before = Connections::read();
         stage.observe().await?;
         stage.broken_invariant().await?;
 
-        let new = &sockets::connections() - &before;
-        tested.retain(|peer| {
-            new.iter()
-                .flatten()
-                .any(|end| sockets::is_same_server(*end, *peer))
+        let after = Connections::read();
+        suspects.retain_mut(|(server, quiet_runs)| {
+            *quiet_runs += usize::from(!after.has_new(&before, *server));
+            *quiet_runs < QUIET_TESTS
         });
     }
 
-    tested.first().map_or(Ok(()), |server| {
+    suspects.first().map_or(Ok(()), |(server, _)| {
         let message = format!(
             "the worker connects to {server} without the relay, and {} reads that server. Add --via with the address that the worker uses",
             stage.plan.data_test.flag()
