@@ -9,6 +9,7 @@ use fencedlock_core::{
     util::{digest::hash, sql::render},
 };
 use fencedlock_store::sql_rules;
+use memchr::memmem::Finder;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
@@ -140,15 +141,17 @@ impl GuardTemplate {
         ]
     }
 
-    /// The placeholders that a guard's hash does not depend on. Do not add to them: every version has to
-    /// compute the same hash for an installed guard.
-    fn name_placeholders(&self) -> Vec<(String, String)> {
+    /// The placeholders that a guard's hash does not depend on, for the objects that are used. Do not add to them: every
+    /// version has to compute the same hash for an installed guard.
+    fn name_placeholders(&self, is_used: impl Fn(&&str) -> bool) -> Vec<(String, String)> {
         let names = &self.names;
         let mut pairs: Vec<_> = RELATIONS
             .into_iter()
+            .filter(&is_used)
             .flat_map(|object| self.relation(object))
             .collect();
-        for object in FUNCTIONS.into_iter().chain([TAKE, "reset", "thing"]) {
+        let others = FUNCTIONS.into_iter().chain([TAKE, "reset", "thing"]);
+        for object in others.filter(&is_used) {
             pairs.push((format!("@schema@.@{object}@"), names.object(object)));
         }
 
@@ -186,96 +189,88 @@ impl GuardTemplate {
 
     /// Renders a template in one pass. `extra` holds SQL fragments for placeholders of this template alone.
     pub(crate) fn fill(&self, template: &str, extra: &[(&str, String)]) -> String {
+        // The values cost more than the rendering, and a template uses few of them.
+        let after_signs: Vec<_> = template.split('@').skip(1).collect();
+        let is_used = |name: &&str| after_signs.iter().any(|text| text.starts_with(name));
+
         let names = &self.names;
-        let mut values = self.name_placeholders();
+        let mut values = self.name_placeholders(is_used);
         let relations = ROLE_SEQUENCES.into_iter().chain(OPTIONAL_RELATIONS);
-        values.extend(relations.flat_map(|object| self.relation(object)));
-        for object in KEY_FUNCTIONS
+        values.extend(
+            relations
+                .filter(is_used)
+                .flat_map(|object| self.relation(object)),
+        );
+
+        let functions = KEY_FUNCTIONS
             .into_iter()
-            .chain([CHECK_KEY, CONDITION, SWEEP, ENTER])
-        {
+            .chain([CHECK_KEY, CONDITION, SWEEP, ENTER]);
+        for object in functions.filter(is_used) {
             values.push((format!("@schema@.@{object}@"), names.object(object)));
         }
 
-        for object in [
+        let literals = [
             "guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE, TAKE_KEY, ENTER,
             BEGIN_HOLD, END_HOLD,
-        ] {
+        ];
+        for object in literals.into_iter().filter(is_used) {
             values.push((
                 format!("@{object}_name@"),
                 escape_literal(&names.object(object)),
             ));
         }
 
+        let settings = after_signs.iter().filter_map(|name| {
+            let value = self.setting(name)?;
+            Some((format!("@{name}@"), value))
+        });
+        values.extend(settings);
+
         let others = self
-            .setting_placeholders()
+            .layout
+            .placeholders()
             .into_iter()
-            .chain(self.layout.placeholders())
             .chain(incarnation::placeholders(template, names))
             .chain(extra.iter().cloned());
         values.extend(others.map(|(placeholder, value)| (placeholder.to_owned(), value)));
         render(template, &values)
     }
 
-    /// The placeholders for the guard's settings, and for the names that its SQL needs as string literals.
-    fn setting_placeholders(&self) -> Vec<(&'static str, String)> {
+    /// The value of the placeholder `@name@`, if it is a setting of the guard, or a name that its SQL needs as a string literal.
+    fn setting(&self, name: &str) -> Option<String> {
         let names = &self.names;
-        vec![
-            (
-                "@mode_argument@",
-                nullable_text(self.mode_argument().as_deref()),
-            ),
-            (
-                "@declared_condition@",
-                nullable_text(self.condition().as_deref()),
-            ),
-            ("@has_keys@", self.has_keys().to_string()),
-            ("@is_shared@", self.layout.is_shared.to_string()),
-            ("@trigger_name@", escape_literal(&names.trigger())),
-            ("@key_trigger_name@", escape_literal(&names.key_trigger())),
-            ("@guard_function@", escape_literal(&names.plain("guard"))),
-            (
-                "@condition_function@",
-                escape_literal(&names.plain(CONDITION)),
-            ),
-            (
-                "@check_key_function@",
-                escape_literal(&names.plain(CHECK_KEY)),
-            ),
-            (
-                "@lock_function_prefix@",
-                escape_literal(&names.lock_function_prefix()),
-            ),
-            ("@operator@", escape_literal(&self.operator)),
-            (
-                "@is_probe@",
-                include_str!("../sql/fragments/is_probe.plpgsql")
-                    .trim_end()
-                    .to_owned(),
-            ),
-            ("@patience@", interval(self.patience)),
-            ("@observes@", (self.mode == GuardMode::Observe).to_string()),
+        Some(match name {
+            "mode_argument" => nullable_text(self.mode_argument().as_deref()),
+            "declared_condition" => nullable_text(self.condition().as_deref()),
+            "has_keys" => self.has_keys().to_string(),
+            "is_shared" => self.layout.is_shared.to_string(),
+            "trigger_name" => escape_literal(&names.trigger()),
+            "key_trigger_name" => escape_literal(&names.key_trigger()),
+            "guard_function" => escape_literal(&names.plain("guard")),
+            "condition_function" => escape_literal(&names.plain(CONDITION)),
+            "check_key_function" => escape_literal(&names.plain(CHECK_KEY)),
+            "lock_function_prefix" => escape_literal(&names.lock_function_prefix()),
+            "operator" => escape_literal(&self.operator),
+            "is_probe" => include_str!("../sql/fragments/is_probe.plpgsql")
+                .trim_end()
+                .to_owned(),
+            "patience" => interval(self.patience),
+            "observes" => (self.mode == GuardMode::Observe).to_string(),
             // Part of the function's body, so that a change of the shared functions causes an upgrade.
-            (
-                "@by_lock@",
-                hash([include_str!("../sql/by_lock.sql")])[..8].to_owned(),
-            ),
+            "by_lock" => hash([include_str!("../sql/by_lock.sql")])[..8].to_owned(),
             // Likewise for the functions that are no part of the hash.
-            (
-                "@hold_functions@",
-                hash(HOLD_FUNCTIONS.map(|function| self.body_template(function)))[..8].to_owned(),
-            ),
-            ("@mode@", escape_literal(self.mode_for_libraries())),
-            (
-                "@default_retention@",
-                interval(sql_rules::key_retention(None)),
-            ),
-            ("@no_owner@", escape_literal(NO_OWNER)),
-            ("@recovery_margin@", MARGIN.to_string()),
-            ("@slots@", SLOTS.to_string()),
-            ("@checked_sweep_batch@", CHECKED_SWEEP_BATCH.to_string()),
-            ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
-        ]
+            "hold_functions" => {
+                hash(HOLD_FUNCTIONS.map(|function| self.body_template(function)))[..8].to_owned()
+            }
+            "mode" => escape_literal(self.mode_for_libraries()),
+            "default_retention" => interval(sql_rules::key_retention(None)),
+            "no_owner" => escape_literal(NO_OWNER),
+            "recovery_margin" => MARGIN.to_string(),
+            "slots" => SLOTS.to_string(),
+            "checked_sweep_batch" => CHECKED_SWEEP_BATCH.to_string(),
+            "slot_prefix" => escape_literal(&names.slot_prefix()),
+            _ => return None,
+        })
     }
 
     /// The word by which the guard tells a worker library whether it enforces.
@@ -290,12 +285,18 @@ impl GuardTemplate {
     /// Replaces object names with their placeholders, so that guards from one template are equal. The
     /// operator's role is kept: a guard installed for another role is a different version, not an altered
     /// one.
-    fn normalise(&self, text: &str) -> String {
-        self.name_placeholders()
-            .iter()
-            .fold(text.to_owned(), |text, (placeholder, value)| {
-                text.replace(value, placeholder)
-            })
+    fn normalise<'a>(&self, bodies: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+        let mut bodies: Vec<_> = bodies.into_iter().map(str::to_owned).collect();
+        for (placeholder, name) in self.name_placeholders(|_| true) {
+            // Most bodies lack the name, and this search is faster than that of `replace`.
+            let finder = Finder::new(&name);
+            for body in &mut bodies {
+                if finder.find(body.as_bytes()).is_some() {
+                    *body = body.replace(&name, &placeholder);
+                }
+            }
+        }
+        bodies
     }
 
     /// Tables and sequences.
@@ -597,10 +598,7 @@ impl GuardTemplate {
 
     /// The hash of a guard whose functions have these bodies.
     pub fn hash<'a>(&self, bodies: impl IntoIterator<Item = &'a str>) -> String {
-        let bodies: Vec<_> = bodies
-            .into_iter()
-            .map(|body| self.normalise(body))
-            .collect();
+        let bodies = self.normalise(bodies);
         format!("sha256:{}", hash(bodies.iter().map(String::as_str)))
     }
 
@@ -704,10 +702,8 @@ mod tests {
         let canary = template(names.canary(), GuardMode::Enforce);
         for function in real.declared_functions() {
             assert_eq!(
-                real.normalise(&real.body(function)),
-                canary
-                    .normalise(&canary.body(function))
-                    .replace("_canary", "")
+                real.normalise([&*real.body(function)])[0],
+                canary.normalise([&*canary.body(function)])[0].replace("_canary", "")
             );
         }
         assert_ne!(
