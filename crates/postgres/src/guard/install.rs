@@ -111,7 +111,7 @@ pub(crate) async fn install(
 
     let local = || before.tables.iter().filter(|table| table.kind != 'f');
     let guarded = || local().filter(|table| !before.is_deferred(table));
-    check_privileges(&transaction, &oids(guarded())).await?;
+    check_privileges(reader, &oids(guarded())).await?;
 
     ensure_schema(&transaction).await?;
 
@@ -272,7 +272,7 @@ async fn attach_one(
 ) -> Result<(), InstallError> {
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let transaction = begin(session).await.map_err(sql)?;
-    check_privileges(&transaction, &[oid]).await?;
+    check_privileges(Reader::within(&transaction), &[oid]).await?;
 
     let table = oid_array(&[oid]);
     change_locked(
@@ -386,8 +386,8 @@ pub(crate) async fn disable_takes(
 }
 
 /// Fails with the first privilege that the operator's role lacks to guard these tables, and the remedy.
-async fn check_privileges(client: &impl GenericClient, tables: &[Oid]) -> Result<(), StoreError> {
-    let first = missing_privileges(client, tables).await?.into_iter().next();
+async fn check_privileges(reader: Reader<'_>, tables: &[Oid]) -> Result<(), StoreError> {
+    let first = missing_privileges(reader, tables).await?.into_iter().next();
     first.map_or(Ok(()), |(message, _)| {
         Err(StoreError::setup(SetupFault::PrivilegeMissing, message))
     })
@@ -410,7 +410,7 @@ pub(crate) async fn privilege_problems_of(
     session: &Session,
     tables: &[Oid],
 ) -> Result<Vec<Problem>, StoreError> {
-    let missing = missing_privileges(&session.client, tables).await?;
+    let missing = missing_privileges(session.reader(), tables).await?;
     Ok(missing.into_iter().map(privilege_problem).collect())
 }
 
@@ -428,7 +428,7 @@ fn privilege_problem((message, statement): (String, Option<String>)) -> Problem 
 
 /// Describes each missing privilege, and returns the statement that grants it if the operator should have it.
 async fn missing_privileges(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     tables: &[Oid],
 ) -> Result<Vec<(String, Option<String>)>, StoreError> {
     let administrators = [(
@@ -440,10 +440,7 @@ async fn missing_privileges(
         &administrators,
     );
 
-    let rows = client
-        .query(&sql, &[&tables, &SCHEMA])
-        .await
-        .map_err(|error| sql_error(&error))?;
+    let rows = reader.prepared(&sql, &[&tables, &SCHEMA]).await?;
     Ok(rows.iter().map(describe_missing_privilege).collect())
 }
 
