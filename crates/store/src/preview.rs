@@ -1,6 +1,7 @@
 //! Reads what a store shows before its guard is installed, for `fencedlock check --filename` and for a boundary that
 //! waits for its lock. It calls only a backend's diagnosis and coverage check, which change nothing.
 
+use std::borrow::Borrow;
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::{FencedLock, Problem, Reason, WriteBoundary};
@@ -79,11 +80,11 @@ impl Preview {
 
     /// Adds the results to `reading`. `guards` returns the boundaries that have an ID. Returns the error of a store that
     /// could not be reached.
-    pub fn add_to(
+    pub fn add_to<G: Borrow<Guard>>(
         &self,
         reading: &mut StoreReading,
         boundary: &WriteBoundary,
-        guards: impl Fn(&GuardId) -> Vec<Guard>,
+        guards: impl Fn(&GuardId) -> Vec<G>,
     ) -> Option<&StoreError> {
         let namespace = boundary.namespace().unwrap_or_default();
         let name = boundary.name_any();

@@ -27,7 +27,7 @@ pub(crate) struct GuardIndex(Mutex<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     published: HashMap<ObjectKey, (Guard, Vec<GuardId>)>,
-    by_id: HashMap<GuardId, BTreeMap<ObjectKey, Guard>>,
+    by_id: HashMap<GuardId, BTreeMap<ObjectKey, Arc<Guard>>>,
     /// The hashes of the IDs that each boundary depends on. A collision only causes a needless reconcile.
     subscribers: HashMap<ObjectKey, (Queue, Arc<BTreeSet<u64>>)>,
     subscriptions: Interner<BTreeSet<u64>>,
@@ -49,12 +49,13 @@ impl Inner {
         }
 
         if let Some((guard, ids)) = entry {
+            let shared = Arc::new(guard.clone());
             for id in &ids {
                 changed.insert(fingerprint(id));
                 self.by_id
                     .entry(id.clone())
                     .or_default()
-                    .insert(key.clone(), guard.clone());
+                    .insert(key.clone(), Arc::clone(&shared));
             }
             self.published.insert(key.clone(), (guard, ids));
         }
@@ -71,7 +72,7 @@ impl Inner {
 
 impl GuardIndex {
     /// The boundaries that have an ID.
-    pub(crate) fn get(&self, id: &GuardId) -> Vec<Guard> {
+    pub(crate) fn get(&self, id: &GuardId) -> Vec<Arc<Guard>> {
         self.0
             .lock()
             .by_id

@@ -82,12 +82,12 @@ pub(crate) fn remedy(writers: &[String]) -> &'static str {
 
 /// Evaluates the coverage of the boundary `namespace/name`. `guards` returns the boundaries that have an ID.
 /// Also returns the details for `status.problems`.
-pub fn evaluate(
+pub fn evaluate<G: Borrow<Guard>>(
     namespace: &str,
     name: &str,
     spec: &WriteBoundarySpec,
     permissions: &Permissions<impl Borrow<Writable>>,
-    guards: impl Fn(&GuardId) -> Vec<Guard>,
+    guards: impl Fn(&GuardId) -> Vec<G>,
 ) -> (Coverage, Gaps) {
     let Classification {
         by_same_lock,
@@ -160,7 +160,7 @@ struct Classification {
 
 impl Classification {
     /// Records an uncovered target, with the `guards` that apply to it but are not proven.
-    fn add_uncovered(&mut self, target: String, writable: &Writable, guards: &BTreeSet<Guard>) {
+    fn add_uncovered(&mut self, target: String, writable: &Writable, guards: &BTreeSet<&Guard>) {
         if let Some(guard) = guards.iter().find(|guard| guard.enforces) {
             self.awaiting_proof.insert(with_lock(&target, guard));
         }
@@ -186,12 +186,12 @@ fn with_lock(target: &str, guard: &Guard) -> String {
 }
 
 /// Classifies each target that the workers of the boundary `namespace/name` may write.
-fn classify(
+fn classify<G: Borrow<Guard>>(
     namespace: &str,
     name: &str,
     spec: &WriteBoundarySpec,
     permissions: &Permissions<impl Borrow<Writable>>,
-    guards: impl Fn(&GuardId) -> Vec<Guard>,
+    guards: impl Fn(&GuardId) -> Vec<G>,
 ) -> Classification {
     let own_ids = declared_ids(namespace, name, spec);
     let own_guard = Guard::new(namespace, name, spec, false);
@@ -199,12 +199,14 @@ fn classify(
     // A ServiceAccount boundary covers its own lock only: another lock's owner may be this one's former
     // owner.
     let is_same_lock = |guard: &Guard| guard.has_lock_of(&own_guard);
-    let account_guard = match permissions.writers.as_slice() {
-        [writer] if spec.object_settings().is_some() => guards(&GuardId::account(writer))
-            .into_iter()
-            .find(is_same_lock),
-        _ => None,
+    let of_account = match permissions.writers.as_slice() {
+        [writer] if spec.object_settings().is_some() => guards(&GuardId::account(writer)),
+        _ => Vec::new(),
     };
+    let account_guard = of_account
+        .iter()
+        .map(G::borrow)
+        .find(|guard| is_same_lock(guard));
 
     let mut classes = Classification::default();
     for writable in permissions
@@ -220,11 +222,11 @@ fn classify(
         }
 
         let target = writable.target.display(namespace);
-        let guards: BTreeSet<_> = writable
-            .guard_ids
+        let found: Vec<_> = writable.guard_ids.iter().flat_map(&guards).collect();
+        let guards: BTreeSet<_> = found
             .iter()
-            .flat_map(&guards)
-            .filter(applies)
+            .map(G::borrow)
+            .filter(|guard| applies(guard))
             .collect();
 
         // The boundary's own trigger, on a table of a wildcard.

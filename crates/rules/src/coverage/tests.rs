@@ -346,7 +346,7 @@ fn the_permissions_of_a_similar_role_never_count_as_coverage() {
     };
     for (declared, is_guess) in [("payrun", false), ("payrn", true)] {
         let spec = shared("own", "x", &[declared], &[]);
-        let (coverage, gaps) = evaluate("shop", "b", &spec, &permissions, |_| Vec::new());
+        let (coverage, gaps) = evaluate("shop", "b", &spec, &permissions, |_| Vec::<Guard>::new());
         assert_eq!(
             [limit_detail(&coverage).is_some(), gaps.is_guess],
             [is_guess; 2],
