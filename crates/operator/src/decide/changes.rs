@@ -5,8 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockStatus, Problem, ReplicationStatus, WriteBoundary,
-        WriteBoundaryStatus,
+        Coverage, FencedLock, FencedLockStatus, LimitName, Problem, Reason, ReplicationStatus,
+        WriteBoundary, WriteBoundaryStatus, conditions::boundary::REACHABLE,
     },
     epoch::recover,
 };
@@ -65,7 +65,33 @@ pub(super) fn boundary_differs(recorded: &WriteBoundaryStatus, next: &WriteBound
             .take_if(|first| !has_standbys_or_loss(first));
     }
 
+    if awaits_proof(recorded) && awaits_proof(next) {
+        return without_progress(compared) != without_progress(eager(recorded));
+    }
     compared != eager(recorded)
+}
+
+fn awaits_proof(status: &WriteBoundaryStatus) -> bool {
+    status.reason() == Some(Reason::ProofPending) && status.proof.is_none()
+}
+
+/// The status without the news that nobody has to act on before the proof: that the store answers, and that other locks
+/// await their proofs too. Each would cost a write of the boundary and of its lock.
+fn without_progress(mut status: WriteBoundaryStatus) -> WriteBoundaryStatus {
+    const NOT_COVERED: LimitName = LimitName::WritesNotCovered;
+    status
+        .conditions
+        .retain(|condition| condition.type_ != REACHABLE || condition.status != "True");
+
+    let only_awaits =
+        |coverage: &mut Coverage| coverage.only_awaits_proofs() && coverage.not_checked.is_none();
+    if status.coverage.take_if(only_awaits).is_some() {
+        status.limits.retain(|limit| limit.name != NOT_COVERED);
+        status
+            .problems
+            .retain(|problem| problem.reason != NOT_COVERED.to_string());
+    }
+    status
 }
 
 /// Whether the fences per key differ only because workers have taken keys, as they do all the time. The recorded
@@ -118,6 +144,43 @@ mod tests {
     fn boundary(status: &Value) -> WriteBoundary {
         let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres"});
         serde_json::from_value(json!({"metadata": {}, "spec": spec, "status": status})).unwrap()
+    }
+
+    #[test]
+    fn before_the_first_proof_only_news_to_act_on_causes_a_write() {
+        let reachable = |status| json!({"conditions": [{"type": "Reachable", "status": status, "reason": "R", "message": "m", "lastTransitionTime": EARLY}]});
+        let uncovered = |count: u32, awaiting: u32| {
+            json!({
+                "coverage": {"scope": "s", "uncovered": {"count": count, "names": ["t"]}, "awaitingProof": {"count": awaiting, "names": ["t"]}},
+                "limits": [{"name": "WritesNotCovered", "detail": "d", "accepted": false}],
+                "problems": [{"reason": "WritesNotCovered", "message": "m"}],
+            })
+        };
+        let needs_write = |reason, before: &Value, after: &Value| {
+            let status = json!({"verdict": "Unproven", "reason": reason});
+            boundary_differs(&changed(&status, before), &changed(&status, after))
+        };
+        let nothing = json!({});
+
+        for progress in [reachable("True"), uncovered(2, 2)] {
+            assert!(
+                !needs_write("ProofPending", &nothing, &progress),
+                "{progress}"
+            );
+            assert!(
+                needs_write("LimitNotAccepted", &nothing, &progress),
+                "{progress}"
+            );
+        }
+
+        for (fault, remedied) in [
+            (reachable("False"), reachable("True")),
+            (uncovered(2, 1), uncovered(2, 2)),
+        ] {
+            assert!(needs_write("ProofPending", &nothing, &fault), "{fault}");
+            assert!(needs_write("ProofPending", &remedied, &fault), "{fault}");
+            assert!(needs_write("ProofPending", &fault, &remedied), "{fault}");
+        }
     }
 
     #[test]

@@ -100,6 +100,11 @@ fn verdict_name(verdict: Option<impl Debug>) -> String {
     verdict.map_or_else(|| "none".to_owned(), |verdict| format!("{verdict:?}"))
 }
 
+/// Whether an object's first verdict only awaits a proof. Every new object begins so, and that needs no Event.
+fn is_first_wait<V>(verdict_before: Option<&V>, reason: Option<Reason>) -> bool {
+    verdict_before.is_none() && reason == Some(Reason::ProofPending)
+}
+
 /// The Event for a boundary's new verdict or reason.
 fn boundary_verdict(
     before: Option<&WriteBoundaryStatus>,
@@ -113,6 +118,10 @@ fn boundary_verdict(
     }
 
     let reason = after.reason();
+    if is_first_wait(was.as_ref(), reason) {
+        return None;
+    }
+
     let dedicated_reasons = [
         Reason::BypassFound,
         Reason::GuardAltered,
@@ -303,7 +312,7 @@ fn verdict_events(
         emit("ClassDowngraded", true, note.into());
     }
 
-    if before.verdict != after.verdict {
+    if before.verdict != after.verdict && !is_first_wait(before.verdict.as_ref(), after.reason()) {
         let compliant = find(&after.conditions, on_lock::COMPLIANT);
         let bad = compliant.is_some_and(|c| c.status == "False");
         let message = compliant.map_or_default(|c| c.message.as_str());
@@ -532,4 +541,34 @@ fn held_back_message(status: &FencedLockStatus) -> Option<String> {
         )
     )
     .then(|| condition.message.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn only_a_first_verdict_that_awaits_its_proof_has_no_event() {
+        for (before, reason, has_event) in [
+            (None, "ProofPending", false),
+            (None, "NotActivated", true),
+            (Some("RiskAccepted"), "ProofPending", true),
+        ] {
+            let statuses = json!([{"verdict": before}, {"verdict": "Unproven", "reason": reason}]);
+
+            let [old, new]: [WriteBoundaryStatus; 2] = from_value(statuses.clone()).unwrap();
+            assert_eq!(
+                boundary_verdict(Some(&old), &new).is_some(),
+                has_event,
+                "{statuses}"
+            );
+
+            let [old, new]: [FencedLockStatus; 2] = from_value(statuses.clone()).unwrap();
+            let mut count = 0;
+            verdict_events(&old, &new, &mut |_, _, _| count += 1);
+            assert_eq!(count, usize::from(has_event), "{statuses}");
+        }
+    }
 }
