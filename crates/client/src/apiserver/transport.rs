@@ -136,6 +136,10 @@ pub(super) fn secret_header(text: &str) -> Result<HeaderValue, InvalidHeaderValu
     Ok(value)
 }
 
+/// The size of a connection's buffer, and so the limit for a response's headers. By default, a large list would leave
+/// half a megabyte with each connection.
+const MAX_BUFFER_BYTES: usize = 64 * 1_024;
+
 fn pooled_client<C>(
     mut connector: TimeoutConnector<C>,
     config: &Config,
@@ -151,6 +155,7 @@ where
 
     let mut builder = HttpClient::builder(TokioExecutor::new());
     builder
+        .http1_max_buf_size(MAX_BUFFER_BYTES)
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(timeouts.idle);
 
