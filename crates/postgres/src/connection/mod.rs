@@ -5,4 +5,5 @@ pub(crate) mod pool;
 pub(crate) mod session;
 pub(crate) mod settings;
 pub(crate) mod tls;
+mod transport;
 pub mod url;

@@ -17,10 +17,11 @@ use fencedlock_store::{StoreError, scheduler::CountedConnection};
 use parking_lot::Mutex;
 use tokio_postgres::{
     AsyncMessage, Client, Connection, Row, SimpleQueryMessage, Socket, Statement, Transaction,
-    error::SqlState, tls::MakeTlsConnect, types::ToSql,
+    error::SqlState, types::ToSql,
 };
-use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::transport::{Stream, Transport};
 
 type Parameters<'a> = [&'a (dyn ToSql + Sync)];
 
@@ -114,10 +115,10 @@ impl<'a> Reader<'a> {
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Session {
-    pub fn new(
+    pub(super) fn new(
         client: tokio_postgres::Client,
-        mut connection: Connection<Socket, <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream>,
-        tls: MakeRustlsConnect,
+        mut connection: Connection<Socket, Stream>,
+        transport: Transport,
     ) -> Self {
         let warned = Arc::new(AtomicBool::new(false));
         let open = CancellationToken::new();
@@ -149,7 +150,7 @@ impl Session {
                 tokio::time::sleep(CLOSE_TIMEOUT).await;
                 // A query is still running. A COMMIT that waits for a standby would occupy a connection slot
                 // until the standby returns.
-                drop(cancel.cancel_query(tls).await);
+                drop(cancel.cancel_query(transport).await);
                 tokio::time::sleep(CLOSE_TIMEOUT).await;
             };
             tokio::select! { () = drive => {}, () = abandon => {} }

@@ -14,11 +14,11 @@ use tokio_postgres::{
     config::{self, Host, SslMode},
     error::SqlState,
 };
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
     session::{Session, sql_error},
     tls::{Verification, tls_connector},
+    transport::{ClearPassword, PasswordWithheld, Transport},
     url,
     url::ConnectionUrl,
 };
@@ -39,7 +39,7 @@ const LOGIN_REJECTED: [SqlState; 4] = [
 #[derive(Clone)]
 pub(crate) struct ConnectionConfig {
     config: Config,
-    tls: MakeRustlsConnect,
+    transport: Transport,
     /// The field name used in error messages.
     pub(super) field: &'static str,
     /// Whether channel binding is required because the CA is in another Secret.
@@ -110,9 +110,12 @@ fn build_config(mut resolved: ResolvedConnection) -> Result<ConnectionConfig, St
         certificate,
         &resolved.source,
     )?;
+    let password = clear_password(&resolved, ssl, verification);
+    let transport = Transport::new(&mut config, tls, password);
+
     Ok(ConnectionConfig {
         config,
-        tls,
+        transport,
         field: resolved.field,
         needs_channel_binding: resolved.needs_channel_binding,
     })
@@ -162,7 +165,8 @@ fn apply_login(config: &mut Config, resolved: &ResolvedConnection) -> Result<(),
     Ok(())
 }
 
-/// Selects the protection: by `spec.connection`, or else by the URL's `sslmode` as libpq does.
+/// Selects the protection: by `spec.connection`, or else by the URL's `sslmode` as libpq does. Unlike there, a CA
+/// rules out plaintext by default.
 fn tls_level(
     resolved: &ResolvedConnection,
     url_mode: Option<&str>,
@@ -187,12 +191,28 @@ fn tls_level(
         }
         (Some(TlsMode::Require), _) => (SslMode::Require, Verification::Disabled),
         (None, Some("require")) => (SslMode::Require, by_default),
+        (None, None) if resolved.authorities.pem.is_some() => (SslMode::Require, by_default),
         (Some(TlsMode::Disable), _) | (None, Some("disable")) => {
             (SslMode::Disable, Verification::Disabled)
         }
         (Some(_), _) => (SslMode::Require, Verification::Full),
         (None, _) => (SslMode::Prefer, by_default),
     })
+}
+
+/// Only a verified server gets the password itself, unless the user has turned verification off: with `sslmode=disable`,
+/// or in `spec.connection`, which verifies by default.
+fn clear_password(
+    resolved: &ResolvedConnection,
+    ssl: SslMode,
+    verification: Verification,
+) -> ClearPassword {
+    let is_verified = ssl == SslMode::Require && verification != Verification::Disabled;
+    if is_verified || ssl == SslMode::Disable || resolved.tls_mode.is_some() {
+        ClearPassword::Sent
+    } else {
+        ClearPassword::Withheld
+    }
 }
 
 /// The initial settings of each connection. `search_path` excludes schemas that other roles can write to.
@@ -256,7 +276,7 @@ impl ConnectionConfig {
     /// Connects like [`ConnectionConfig::connect`]. A rejected login, a missing database and a standby are
     /// not the server that was proven.
     pub(crate) async fn connect_to_examine(&self) -> Result<Session, ExamineError> {
-        let (client, connection) = Box::pin(self.config.connect(self.tls.clone()))
+        let (client, connection) = Box::pin(self.config.connect(self.transport.clone()))
             .await
             .map_err(|error| {
                 let cause = self.connect_error(&error);
@@ -269,7 +289,7 @@ impl ConnectionConfig {
                     cause.into()
                 }
             })?;
-        let mut session = Session::new(client, connection, self.tls.clone());
+        let mut session = Session::new(client, connection, self.transport.clone());
 
         // A simple query, because a prepared statement would stay on a pooler's connection for its next client.
         let columns = SETTINGS
@@ -411,6 +431,14 @@ impl ConnectionConfig {
                 )),
                 other => other,
             },
+            None if PasswordWithheld::is_cause_of(error) => StoreError::setup(
+                SetupFault::TlsRejected,
+                format!(
+                    "{field}: the server at {servers} asks for the password in clear text, but its identity is not \
+                     verified, so it got none. Use scram-sha-256 for this role in pg_hba.conf, or set \
+                     sslmode=verify-full and provide the server's CA"
+                ),
+            ),
             None if self.needs_channel_binding
                 && error_chain(error).contains("channel binding") =>
             {

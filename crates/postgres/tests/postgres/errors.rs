@@ -8,7 +8,7 @@ use fencedlock_postgres::{BoundaryRef, Postgres};
 use fencedlock_store::{Backend, ConnectionSource, ExamineRequest, StoreError};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
-    postgres::{Db, Server, texts},
+    postgres::{Db, Server, text, texts, until},
 };
 use serde_json::{Value, json};
 
@@ -182,6 +182,66 @@ async fn tls_follows_the_urls_sslmode() {
         ["false".to_owned()].into(),
         "the server also accepts connections without TLS"
     );
+}
+
+#[tokio::test]
+async fn an_unverified_server_gets_no_password_in_clear_text() {
+    const WITHHELD: Option<&str> = Some("asks for the password in clear text");
+    const NO_TLS: Option<&str> = Some("does not support TLS");
+
+    let server = Server::start("clear-text", &[]);
+    let db = Db::on(&server).await;
+    let authority = std::fs::read(server.dir.join("ca.crt")).unwrap();
+    let url = db.url(&db.operator).replace("sslmode=disable", "");
+    let by_address = url.replace(&format!("127.0.0.1:{}", db.port), "");
+    let by_address = format!("{by_address}hostaddr=127.0.0.1&port={}", db.port);
+    let with_mode = |mode: &str| format!("{url}sslmode={mode}");
+
+    // The URL, whether it has a CA, and the errors with TLS on and off. SCRAM has those other than `WITHHELD`.
+    let cases = [
+        (url.clone(), false, [WITHHELD, WITHHELD]),
+        (by_address, false, [WITHHELD, WITHHELD]),
+        (with_mode("prefer"), true, [WITHHELD, WITHHELD]),
+        (with_mode("require"), false, [WITHHELD, NO_TLS]),
+        (url.clone(), true, [None, NO_TLS]),
+        (with_mode("verify-ca"), true, [None, NO_TLS]),
+        (with_mode("disable"), false, [None, None]),
+    ];
+    for (index, ssl) in ["on", "off"].into_iter().enumerate() {
+        text(&db.admin, &format!("alter system set ssl = {ssl}")).await;
+
+        for method in ["scram-sha-256", "password"] {
+            let rule = format!("host all all 127.0.0.1/32 {method}\n");
+            std::fs::write(server.dir.join("data/pg_hba.conf"), rule).unwrap();
+            let loaded = text(&db.admin, "select pg_conf_load_time()").await;
+            server.command("reload");
+            until(
+                &db.admin,
+                &format!("select pg_conf_load_time() > '{loaded}'"),
+                "t",
+            )
+            .await;
+
+            for (url, has_ca, errors) in &cases {
+                let expected =
+                    errors[index].filter(|_| method == "password" || errors[index] != WITHHELD);
+                let boundary = boundary(url, has_ca.then(|| authority.clone()), db.spec());
+                let error = boundary
+                    .observe()
+                    .await
+                    .err()
+                    .map(|error| error.to_string());
+                assert!(
+                    error.is_some() == expected.is_some()
+                        && error
+                            .as_deref()
+                            .unwrap_or_default()
+                            .contains(expected.unwrap_or_default()),
+                    "ssl {ssl}, {method}, {url}, CA {has_ca}: {error:?}"
+                );
+            }
+        }
+    }
 }
 
 mod extended {
