@@ -701,6 +701,7 @@ async fn a_redis_client_is_fenced_in_two_rounds() {
             format!("redis-cli --no-auth-warning -u {administrator}"),
         ),
         ("FENCEDLOCK_DATABASE_URL", administrator),
+        ("REDIS_SCHEME", "redis".to_owned()),
         ("REDIS_URL", format!("redis://127.0.0.1:{}", server.port)),
         ("JOB", job.to_string()),
     ];
@@ -712,6 +713,7 @@ async fn a_redis_client_is_fenced_in_two_rounds() {
     shell.run(&format!("{init} --keys 'ledger:*'"));
     let [database, apply, _patch, status, enforce] = shell.steps();
     let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port));
+    shell.assert_fails(&format!("unset REDIS_SCHEME; {database}"), "in clear text");
     shell.run(&database);
     // A node without the user gets the password in the Secret.
     let login = operator_login::name_for(&lab.namespace);

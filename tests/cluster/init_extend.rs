@@ -262,6 +262,7 @@ async fn a_singleton_with_an_external_coordinator_moves_to_a_lease() {
             format!("redis-cli --no-auth-warning -u {administrator}"),
         ),
         ("FENCEDLOCK_DATABASE_URL", administrator),
+        ("REDIS_SCHEME", "redis".to_owned()),
         ("REDIS_URL", format!("redis://127.0.0.1:{}", server.port)),
     ];
     create_cronjob(&shell, &lab, "report");

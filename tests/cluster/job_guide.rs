@@ -202,6 +202,7 @@ fn redis_shell<'a>(lab: &'a Lab, server: &redis::Server) -> Shell<'a> {
             format!("redis-cli --no-auth-warning -u {administrator}"),
         ),
         ("FENCEDLOCK_DATABASE_URL", administrator),
+        ("REDIS_SCHEME", "redis".to_owned()),
     ];
     shell
 }

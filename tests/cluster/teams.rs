@@ -96,7 +96,11 @@ impl<'a> Team<'a> {
     fn on_redis(labs: &'a [Lab; 2], index: usize, server: &redis::Server) -> Self {
         let url = server.url("adm", "adm");
         let client = format!("redis-cli --no-auth-warning -u {url}");
-        let logins = [("FENCEDLOCK_DATABASE_URL", url), ("REDIS_CLIENT", client)];
+        let logins = [
+            ("FENCEDLOCK_DATABASE_URL", url),
+            ("REDIS_CLIENT", client),
+            ("REDIS_SCHEME", "redis".to_owned()),
+        ];
         Self::new(labs, index, server.port, &logins)
     }
 
@@ -678,16 +682,15 @@ async fn no_password_is_in_the_arguments_of_psql_or_in_the_servers_log() {
     );
     let log = || std::fs::read_to_string(server.dir.join("data.log")).unwrap();
 
-    for (url, command, is_logged) in [
-        (format!("chief:{encoded}@{place}"), &database, false),
+    for (url, command) in [
+        (format!("chief:{encoded}@{place}"), &database),
         (
             format!("chief@{place}?connect_timeout=30&password={encoded}&sslmode=prefer"),
             &in_terminal,
-            false,
         ),
-        (format!("chief@{place}"), &in_terminal, false),
-        (format!("chief:{encoded}@{place}"), &plain, true),
-        (format!("chief:{encoded}@{place}"), &on_neon, true),
+        (format!("chief@{place}"), &in_terminal),
+        (format!("chief:{encoded}@{place}"), &plain),
+        (format!("chief:{encoded}@{place}"), &on_neon),
     ] {
         let output = team.shell.run(&format!(
             "export PATH=\"$PWD/bin:$PATH\" RESET_PASSWORD=yes FENCEDLOCK_DATABASE_URL='postgres://{url}'
@@ -708,7 +711,10 @@ async fn no_password_is_in_the_arguments_of_psql_or_in_the_servers_log() {
             .rsplit(':')
             .next()
             .unwrap();
-        assert_eq!(log().contains(password), is_logged, "{url}: {command}");
+        assert!(
+            log().contains("create role") && !log().contains(password),
+            "{url}: {command}"
+        );
 
         let arguments = team.shell.run("cat arguments");
         assert!(
@@ -717,6 +723,37 @@ async fn no_password_is_in_the_arguments_of_psql_or_in_the_servers_log() {
                 && !arguments.contains(password),
             "{arguments}"
         );
+        team.shell.run(&format!(
+            "kubectl delete secret job-fencedlock -n {}",
+            team.lab.namespace
+        ));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_password_is_in_the_logs_of_mysql() {
+    let labs = namespaces().await;
+    let server = mysql::Server::with_options(&["--general-log", "--log-output=TABLE"]);
+    let team = Team::on_mysql(&labs, 0, &server);
+    let database = team.init("job", "--writer-role worker");
+
+    // It creates the user, and then resets its password twice.
+    for (plain, is_logged) in [("no", false), ("no", false), ("yes", mysql::is_mariadb())] {
+        team.shell.run(&format!(
+            "{TRUST}; RESET_PASSWORD=yes PLAIN_PASSWORD={plain} {database}"
+        ));
+
+        let stored = team.url("job");
+        let (login, _) = stored.split_once('@').unwrap();
+        let (_, password) = login.rsplit_once(':').unwrap();
+        team.shell.run(&format!(
+            "mariadb --no-defaults -h 127.0.0.1 -P {} -u {} -p{password} -e 'do 0'",
+            server.port,
+            team.login()
+        ));
+
+        let logs = server.sql("select argument from mysql.general_log; show binlog events");
+        assert_eq!(logs.contains(password), is_logged, "PLAIN_PASSWORD={plain}");
         team.shell.run(&format!(
             "kubectl delete secret job-fencedlock -n {}",
             team.lab.namespace

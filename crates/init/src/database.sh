@@ -86,11 +86,20 @@ without_terminal() {
   fi
 }
 
+# For a server that accepts no hash: applies roles.sql, and replaces $password by one that the server generates, so that no logged statement has it.
+apply_roles_with_password_of_server() {
+  answer=$(printf '%s\n' "$roles" "do \$\$ begin
+      perform set_config('fencedlock.password', replace(concat(gen_random_uuid(), gen_random_uuid()), '-', ''), true);
+      execute format('alter role %I password %L', '$role', current_setting('fencedlock.password'));
+    end \$\$;" 'show fencedlock.password;' | sql --single-transaction --file -)
+  password=$(printf '%s\n' "$answer" | tail -n 1)
+}
+
 # Applies roles.sql and sets $password, in one transaction. psql sends only a hash, because the server may log the statement.
 apply_roles_with_password() {
   # Neon accepts no hash.
   if [ "${PLAIN_PASSWORD:-}" = yes ] || [ "$(sql --command "select to_regrole('neon_superuser') is not null")" = t ]; then
-    printf '%s\n' "$roles" "alter role \"$role\" password '$password';" | sql --single-transaction --file -
+    apply_roles_with_password_of_server
     return
   fi
 

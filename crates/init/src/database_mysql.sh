@@ -14,6 +14,20 @@ die() { echo "database.sh: $*" >&2; exit 1; }
 schemes='m[a-z]*'
 @known_password@
 
+# Creates or alters the user with $password. MySQL removes a password from its logs. MariaDB does not, so it gets only the hash.
+apply_password() {
+  version=$(sql --skip-column-names --execute 'select version()')
+  if [ "${PLAIN_PASSWORD:-}" = yes ] || [ "${version#*MariaDB}" = "$version" ]; then
+    echo "$set_password user '$role'@'%' identified by '$password';" | sql
+    return
+  fi
+
+  hash=$(printf %s "$password" | openssl dgst -sha1 -binary | openssl dgst -sha1 -binary | od -An -v -tx1 | tr -d ' \n' | tr a-f A-F)
+  [ ${#hash} = 40 ] || die "nothing was changed, because the password could not be hashed: install openssl"
+  echo "$set_password user '$role'@'%' identified by password '*$hash';" | sql ||
+    die "no password was set, and no login was stored. Only if the error above names strict-password-validation, set PLAIN_PASSWORD=yes: the server may then log the password"
+}
+
 address=${1:?name the primary as HOST:PORT}
 ca_file=${2:-}
 client=${MYSQL_CLIENT:?set it to the mysql command that logs in as an administrator}
@@ -51,7 +65,7 @@ if [ -n "$password" ]; then
       kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
   }
   create_secret --dry-run=server > /dev/null
-  [ -z "$set_password" ] || echo "$set_password user '$role'@'%' identified by '$password';" | sql
+  [ -z "$set_password" ] || apply_password
   create_secret
   has_secret=yes
 fi

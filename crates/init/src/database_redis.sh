@@ -4,7 +4,8 @@
 # usage: REDIS_CLIENT='redis-cli -h HOST --user admin' sh database.sh HOST:PORT [CA_FILE]
 #
 # REDIS_CLIENT is the command that logs in to one node as an administrator; put the password into REDISCLI_AUTH. HOST:PORT is the primary, as
-# the operator's pods reach it. With CA_FILE, or with REDIS_SCHEME=rediss for a public CA, the operator uses TLS.
+# the operator's pods reach it. With CA_FILE, or with REDIS_SCHEME=rediss for a public CA, the operator uses TLS. Without TLS, each of its logins
+# sends the password in clear text, so that needs REDIS_SCHEME=redis.
 set -eu
 namespace=NAMESPACE secret=SECRET role=ROLE default_role=DEFAULT_ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
@@ -16,8 +17,10 @@ schemes='rediss\{0,1\}'
 address=${1:?name the primary as HOST:PORT}
 ca_file=${2:-}
 client=${REDIS_CLIENT:?set it to the redis-cli command that logs in as an administrator}
-if [ -n "$ca_file" ]; then scheme=rediss; else scheme=${REDIS_SCHEME:-redis}; fi
+if [ -n "$ca_file" ]; then scheme=rediss; else scheme=${REDIS_SCHEME:-}; fi
 has_secret=$(kube get secret "$secret" --ignore-not-found --output name)
+[ -n "$has_secret$scheme" ] ||
+  die "nothing was changed, because the operator would send its password in clear text: give CA_FILE, or set REDIS_SCHEME=rediss for a public CA. For a server without TLS, set REDIS_SCHEME=redis"
 users=$(redis ACL USERS)
 echo "$users" | grep -qx default || die "REDIS_CLIENT may not list the users: $users"
 logins=$(redis ACL LIST | sed -n 's/^user \([^ ]*\) on.* ~fencedlock:\* .*/\1/p')

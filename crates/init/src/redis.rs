@@ -109,7 +109,8 @@ pub(crate) fn plan(
 
     output.step(
         "As the server's administrator, with your redis-cli command and its login options in REDIS_CLIENT: create the \
-         operator's user, and store its login in a Secret. Repeat it with REDIS_CLIENT for every other node.",
+         operator's user, and store its login in a Secret. Repeat it with REDIS_CLIENT for every other node. For a \
+         server without TLS, set REDIS_SCHEME=redis.",
         "sh database.sh HOST:PORT [CA_FILE]".to_owned(),
     );
     Ok(lines)
