@@ -44,16 +44,22 @@ def postgres_port(postgres: Postgres) -> int:
 
 @pytest.fixture(scope="module")
 def mysql_port(mysql: MySql) -> int:
-    for name in ["plain", "narrow", "visitor", *MODES]:
+    for name in ["plain", "narrow", "visitor", "editor", "delegate", *MODES]:
         privileges = "select, insert" if name == "narrow" else "all"
         mysql.script(f"create user {name}; create schema {name}; create table {name}.items (run text, note text); grant {privileges} on {name}.* to {name}")
         if name in MODES:
             mysql.install(boundary("MySQL", name, name, name), "--database-epochs")
     mysql.script("""
         grant insert on enforced.items to visitor;
+        grant insert (run) on enforced.items to editor;
+        create role worker; grant insert on enforced.items to worker; grant execute on fencedlock.* to worker;
+        create role tester; grant select on plain.* to tester;
+        grant worker to delegate; grant tester to plain;
         grant select on fencedlock.* to opened, disguised;
         insert into fencedlock.openings select id, now() from fencedlock.guards where lock_name = 'test/opened';
         update fencedlock.guards set lock_name = 'test/other' where lock_name = 'test/disguised';""")
+    for role, user in [("worker", "delegate"), ("tester", "plain")]:
+        mysql.query(f"set default role {role} /*M! for */ /*!80000 to */ {user}")
     return mysql.port
 
 
@@ -194,7 +200,7 @@ def test_each_hold_asks_about_its_own_lock(open_off: Open, run: Run, postgres: P
 
 
 @pytest.mark.parametrize("access", MYSQL_MAIN)
-@pytest.mark.parametrize("user", ["narrow", "visitor"], ids=["in its own schema", "in another schema"])
+@pytest.mark.parametrize("user", ["narrow", "visitor", "editor", "delegate"], ids=["in its own schema", "in another schema", "by column", "through a role"])
 @pytest.mark.on_mysql
 def test_a_user_who_writes_tables_whose_triggers_it_cannot_see_is_refused(open_off: Open, run: Run, user: str) -> None:
     assert message("off_refused", lock="test/enforced") in open_off(user).expect("error", "hold", "redis", "test/enforced", run.key)

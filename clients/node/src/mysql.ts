@@ -24,10 +24,13 @@ const seesNoEnforcingGuard = (lock: string) => `select not exists (
     select 1 from information_schema.triggers
      where left(trigger_name, 11) = 'fencedlock_' and trigger_schema <> 'fencedlock' and locate('declare exit handler', action_statement) = 0
        and (locate('call fencedlock.', action_statement) > 0 or locate(cast(concat(${lock}, '=') as binary), cast(action_statement as binary)) > 0))
-  and ((select max(sees_triggers and scope = '') or max(sees_triggers and database() like scope) and min(sees_triggers) from (
+  and ((select max(sees_triggers and scope = '') or max(sees_triggers and database() like scope) and min(sees_triggers)
+      and (coalesce(current_role(), 'NONE') = 'NONE'
+        or not exists (select 1 from information_schema.routines where routine_schema = 'fencedlock')) from (
     select scope, max(privilege_type = 'TRIGGER') as sees_triggers from (
       select grantee, privilege_type, '' as scope from information_schema.user_privileges
       union all select grantee, privilege_type, table_schema from information_schema.schema_privileges
+      union all select grantee, privilege_type, table_schema from information_schema.column_privileges
       union all select grantee, privilege_type, table_schema from information_schema.table_privileges where privilege_type <> 'TRIGGER') p
      where privilege_type in ('TRIGGER', 'INSERT', 'UPDATE', 'DELETE') and cast(replace(grantee, '''', '') as binary) = cast(current_user() as binary)
      group by scope) s) is true
