@@ -236,19 +236,103 @@ fn save(user: &str, tokens: &ProviderConfig) -> Result<(), BoxError> {
     result
 }
 
-/// Rewrites the kubeconfig at `path` with the user's new tokens. The caller holds the lock file.
+/// Writes the user's new tokens into the kubeconfig at `path`. The caller holds the lock file.
 fn write_tokens(path: &Path, user: &str, tokens: &ProviderConfig) -> Result<(), BoxError> {
-    // The parser's message would quote the file.
-    let mut document = serde_saphyr::from_str(&fs::read_to_string(path)?)
-        .map_err(|_| "the file is not valid YAML")?;
-    let settings = settings_of(&mut document, user)
-        .and_then(Value::as_object_mut)
-        .ok_or("the user was removed")?;
+    let text = with_tokens(&fs::read_to_string(path)?, user, tokens)?;
+    Ok(fs::write(path, text)?)
+}
 
-    settings.extend(
-        tokens
-            .iter()
-            .map(|(name, token)| (name.clone(), token.as_str().into())),
-    );
-    Ok(fs::write(path, serde_saphyr::to_string(&document)?)?)
+/// Returns the kubeconfig with the user's new tokens. Its comments and layout stay, unless no edit of the
+/// text gives exactly the intended settings.
+fn with_tokens(text: &str, user: &str, tokens: &ProviderConfig) -> Result<String, BoxError> {
+    // The parser's message would quote the file.
+    let mut document: Value =
+        serde_saphyr::from_str(text).map_err(|_| "the file is not valid YAML")?;
+    let mut edited = Some(text.to_owned());
+
+    for (name, token) in tokens {
+        let old = settings_of(&mut document, user)
+            .and_then(Value::as_object_mut)
+            .ok_or("the user was removed")?
+            .insert(name.clone(), token.as_str().into());
+
+        edited = edited.and_then(|text| {
+            edits(&text, name, old.as_ref().and_then(Value::as_str), token).find(|edit| {
+                serde_saphyr::from_str::<Value>(edit).is_ok_and(|parsed| parsed == document)
+            })
+        });
+    }
+
+    match edited {
+        Some(text) => Ok(text),
+        None => Ok(serde_saphyr::to_string(&document)?),
+    }
+}
+
+/// The texts in which one occurrence of the old token is replaced. Without an old token, the new one is added
+/// before a refresh token, which every provider that was refreshed has.
+fn edits<'a>(
+    text: &'a str,
+    name: &'a str,
+    old: Option<&'a str>,
+    token: &'a str,
+) -> impl Iterator<Item = String> {
+    let old = old.filter(|old| !old.is_empty());
+
+    text.match_indices(old.unwrap_or(REFRESH_TOKEN))
+        .map(move |(start, found)| {
+            let (before, after) = (&text[..start], &text[start + found.len()..]);
+            let indentation = before.rsplit('\n').next().unwrap_or_default();
+            if old.is_some() {
+                format!("{before}{token}{after}")
+            } else {
+                format!("{before}{name}: {token}\n{indentation}{found}{after}")
+            }
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Two users with the same first refresh token.
+    fn kubeconfig(settings_of_b: &str) -> String {
+        format!(
+            "# mine\nusers:\n- name: a\n  user:\n    auth-provider:\n      config:\n        refresh-token: r1\n\
+             - name: b # staging\n  user:\n    auth-provider:\n      config:\n        {settings_of_b}\n"
+        )
+    }
+
+    fn refreshed(settings: &str, refresh_token: &str) -> String {
+        let tokens = [(ID_TOKEN, "i2"), (REFRESH_TOKEN, refresh_token)];
+        let tokens = tokens.map(|(name, token)| (name.to_owned(), token.to_owned()));
+        with_tokens(&kubeconfig(settings), "b", &tokens.into()).unwrap()
+    }
+
+    #[test]
+    fn a_refresh_changes_only_the_users_tokens() {
+        for (before, after) in [
+            (
+                "{id-token: 'i1', refresh-token: r1} # note",
+                "{id-token: 'i2', refresh-token: r2} # note",
+            ),
+            (
+                "refresh-token: r1",
+                "id-token: i2\n        refresh-token: r2",
+            ),
+        ] {
+            assert_eq!(refreshed(before, "r2"), kubeconfig(after));
+        }
+    }
+
+    #[test]
+    fn a_token_that_needs_quotes_is_still_saved() {
+        let text = refreshed("{id-token: i1, refresh-token: r1}", "a, b: #c");
+
+        let mut document = serde_saphyr::from_str(&text).unwrap();
+        assert_eq!(
+            settings_of(&mut document, "b").unwrap()[REFRESH_TOKEN],
+            "a, b: #c"
+        );
+    }
 }
