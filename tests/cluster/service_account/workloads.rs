@@ -66,3 +66,32 @@ async fn enforcing_waits_for_a_single_workload_and_a_later_one_is_only_reported(
     fixture.until_admitted(&next_revision).await;
     assert!(!fixture.write(&leader).await);
 }
+
+#[tokio::test]
+async fn a_pod_of_another_account_is_not_taken_for_one_with_a_shorter_name() {
+    let fixture = Fixture::new().await;
+    let lab = &fixture.lab;
+    let own = fixture.pod("web").await;
+    fixture.create_account("neighbour");
+    fixture.pod_of("neighbour", "web-1").await;
+    lab.lease(LOCK)
+        .put(Some("web-1-leader"), Some(0), acquired_at(0))
+        .await;
+    fixture.declare("Enforce", json!({})).await;
+    let _operator = fixture.operator(Duration::ZERO).await;
+    lab.until_condition(LOCK, "EpochActive", "False", "HolderPodUnknown")
+        .await;
+
+    // The neighbour's Lease is no second election of the account, and a suffix that names no pod still counts.
+    lab.lease("neighbour")
+        .put(Some("web-1"), Some(0), acquired_at(0))
+        .await;
+    lab.lease(LOCK)
+        .put(Some("web-2-leader"), Some(1), acquired_at(1))
+        .await;
+    lab.until(LOCK, "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
+    assert!(fixture.write(&own).await);
+}

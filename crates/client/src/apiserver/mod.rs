@@ -21,6 +21,6 @@ pub use calls::{
     oldest_supported_version, watch_error_message, watch_error_status,
 };
 #[cfg(feature = "connect")]
-pub use pods::list_pods;
+pub use pods::{find_longer_named_pod, list_pods};
 #[cfg(feature = "connect")]
 pub use watch::{WatchFailure, watch, with_watch_callback};

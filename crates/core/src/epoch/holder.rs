@@ -99,6 +99,16 @@ impl Holder {
             .filter(is_match)
             .max_by_key(|pod| name(pod).len())
     }
+
+    /// The names that [`Self::resolve_pod`] would prefer to `pod`, the longest first.
+    pub fn longer_pod_names(&self, pod: &str) -> impl Iterator<Item = &str> {
+        let ends = self.0.rmatch_indices(['_', '-']).map(|(end, _)| end);
+        std::iter::once(self.0.len())
+            .chain(ends)
+            .take_while(move |end| *end > pod.len())
+            .map(|end| &self.0[..end])
+            .filter(|name| name.len() <= 253 && name.split('.').all(is_pod_name_label))
+    }
 }
 
 /// Whether `label` may stand between the dots of a pod's name.
@@ -161,6 +171,21 @@ pub fn password_hash(holder: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_suffix_after_a_hyphen_can_be_part_of_another_pods_name() {
+        for (identity, expected) in [
+            ("web", &[][..]),
+            ("web_a-b", &[]),
+            ("web-1_a-b", &["web-1"]),
+            ("web-1-leader", &["web-1-leader", "web-1"]),
+            ("web-1-A/b", &["web-1"]),
+        ] {
+            let holder = Holder::new(identity).unwrap();
+
+            assert_eq!(Vec::from_iter(holder.longer_pod_names("web")), expected);
+        }
+    }
 
     /// The API server accepts any holder string. Valid identities must be kept byte for byte.
     #[test]

@@ -75,9 +75,7 @@ pub(super) async fn shared_account(
                 .as_ref()
                 .and_then(|spec| spec.holder_identity.as_deref())
                 .unwrap_or_default();
-            if Holder::new(holder)
-                .is_ok_and(|holder| holder.resolve_pod(&names, |name| name).is_some())
-            {
+            if names_own_pod(client, account, holder, &names).await? {
                 held.push(format!("{namespace}/{}", lease.name_any()));
             }
         }
@@ -89,4 +87,25 @@ pub(super) async fn shared_account(
         shorten(&held.join(", "), 200)
     );
     Ok((held.len() > 1).then_some((Reason::AccountShared, message)))
+}
+
+/// Whether a Lease's holder is one of the account's pods, which have these `names`.
+async fn names_own_pod(
+    client: &Client,
+    account: &Enrolment,
+    holder: &str,
+    names: &[String],
+) -> Result<bool, StoreError> {
+    let Ok(holder) = Holder::new(holder) else {
+        return Ok(false);
+    };
+    let Some(name) = holder.resolve_pod(names, |name| name) else {
+        return Ok(false);
+    };
+
+    let api = Api::namespaced(client.clone(), &account.namespace);
+    let longer = apiserver::find_longer_named_pod(&api, &holder, name)
+        .await
+        .map_err(|error| api_error("reading a Lease owner's pod", &error))?;
+    Ok(longer.is_none())
 }

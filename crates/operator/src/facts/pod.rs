@@ -136,7 +136,8 @@ async fn get_pod(
     })
 }
 
-/// Finds the name of the owner's pod among the pods of a ServiceAccount.
+/// Finds the name of the owner's pod among the pods of a ServiceAccount, unless the holder names another pod more
+/// exactly.
 async fn resolve_holder(
     shard: &Shard,
     lock: &FencedLock,
@@ -188,9 +189,20 @@ async fn resolve_holder(
     });
 
     // Keep following a deleted pod, because a StatefulSet recreates it under the same name.
-    Ok(holder
-        .resolve_pod(candidates, String::as_str)
-        .or_else(|| holder.resolve_pod(deleted, String::as_str)))
+    let Some(name) = holder.resolve_pod(candidates, String::as_str) else {
+        return Ok(holder.resolve_pod(deleted, String::as_str));
+    };
+
+    let longer = apiserver::find_longer_named_pod(&api, holder, &name)
+        .await
+        .map_err(|error| {
+            ApiRequest {
+                verb: "get",
+                ..request
+            }
+            .classify(&error)
+        })?;
+    Ok(Some(longer.map_or(name, str::to_owned)))
 }
 
 /// The number of recent owners at which pods are listed to prune the deleted ones.
