@@ -76,6 +76,11 @@ data:
       return result("Degraded", "Proven")
     end
 
+    -- A forgotten trial must not stay green. The commit that ends it changes the generation, so this never fails that sync.
+    if status.observingSince ~= nil and os ~= nil and status.observingSince < os.date("!%Y-%m-%dT%H:%M:%SZ", os.time() - 14 * 86400) then
+      return {status = "Degraded", message = "Mode Observe has refused no write since " .. status.observingSince .. ". Set spec.mode to Enforce"}
+    end
+
     -- These promise nothing yet, and wait for a commit, the lock or a worker. None may hold up the sync.
     local hasMode = obj.spec.type ~= "External" and (obj.spec.postgres or {}).conditionalUpdate == nil
     if (hasMode and obj.spec.mode ~= "Enforce")

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"cel.dev/cel-go/cel"
 	lua "github.com/yuin/gopher-lua"
@@ -267,5 +268,23 @@ func TestArgoNoticesAnExpiredVerdict(t *testing.T) {
 	health, message := argo(t, variation(t, "FencedLock", `status: {validUntil: "2001-01-01T00:00:00Z"}`))
 	if health != degraded || !strings.Contains(message, "fencedlock check") {
 		t.Errorf("got %s: %s", health, message)
+	}
+}
+
+func TestArgoEndsATrialAfterFourteenDaysButNotTheSyncThatEnforces(t *testing.T) {
+	for _, c := range []struct {
+		days           int
+		spec, expected string
+	}{
+		{13, `spec: {mode: Observe}`, healthy},
+		{15, `spec: {mode: Observe}`, degraded},
+		{15, `spec: {mode: Enforce}, metadata: {generation: 99}`, progressing},
+	} {
+		since := time.Now().UTC().AddDate(0, 0, -c.days).Format(time.RFC3339)
+		patch := fmt.Sprintf(`%s, status: {verdict: Unproven, reason: Observing, observingSince: %q}`, c.spec, since)
+
+		if health, message := argo(t, variation(t, "WriteBoundary", patch)); health != c.expected {
+			t.Errorf("%s: expected %s, got %s: %s", patch, c.expected, health, message)
+		}
 	}
 }
