@@ -88,11 +88,8 @@ pack_chart() {
   "$HELM" package "$chart" --destination "$dist" > /dev/null
 }
 
-# For the oldest supported Kubernetes, so that every cluster accepts it. usage: render_manifest [HELM_OPTION…]
-render_manifest() {
-  printf 'apiVersion: v1\nkind: Namespace\nmetadata:\n  name: fencedlock\n'
-  "$HELM" template fencedlock "$dist/fencedlock-$version.tgz" --namespace fencedlock --skip-tests --kube-version "$(oldest_kubernetes)" "$@"
-}
+# usage: render_manifest [HELM_OPTION…]
+render_manifest() { HELM=$HELM hack/release/manifest.sh "$dist/fencedlock-$version.tgz" "$@"; }
 
 render_krew_manifest() {
   local platform archive

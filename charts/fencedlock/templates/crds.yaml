@@ -2,7 +2,7 @@
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
 ---
 {{- /* As text: a YAML round trip would turn the largest epoch into a floating-point number. */}}
-{{- $annotations := ternary "metadata:\n  annotations:\n    helm.sh/resource-policy: keep\n" "metadata:\n" $.Values.crds.keep }}
+{{- $annotations := ternary "metadata:\n  annotations:\n    helm.sh/resource-policy: keep\n    argocd.argoproj.io/sync-options: Delete=false\n    kustomize.toolkit.fluxcd.io/prune: disabled\n" "metadata:\n" $.Values.crds.keep }}
 {{ $.Files.Get $path | replace "\nmetadata:\n" (printf "\n%s" $annotations) }}
 {{- end }}
 {{- end }}
