@@ -47,6 +47,22 @@ protect-deletions:
     messageExpression: >-
       'deleting a critical lock or a WriteBoundary' + ${permission}
     reason: Forbidden
+{{- else }}
+protect-deletions:
+  operations: [DELETE]
+  resources: [fencedlocks, writeboundaries]
+  # A lock's status may not yet show that one of its boundaries opens, so each enforcing one counts.
+  applies: >-
+    request.resource.resource == 'writeboundaries'
+    ? oldObject.spec.?mode.orValue('') == 'Enforce'
+    && (oldObject.spec.?deletionPolicy.orValue('') == 'Open' || oldObject.spec.?type.orValue('') == 'ServiceAccount')
+    : ${wasCritical} && oldObject.?status.?boundaries.orValue([]).exists(entry, entry.?mode.orValue('') == 'Enforce')
+  validations:
+  - expression: >-
+      namespaceObject.status.phase == 'Terminating' || ${mayAcceptRisk}
+    messageExpression: >-
+      'a deletion that can open a guard in mode Enforce' + ${permission}
+    reason: Forbidden
 {{- end }}
 {{- if .Values.admission.protectEnforce }}
 protect-enforce:

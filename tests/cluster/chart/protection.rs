@@ -122,6 +122,46 @@ async fn by_default_only_weakening_a_critical_lock_needs_acceptrisk() {
 }
 
 #[tokio::test]
+async fn by_default_only_a_deletion_that_can_open_a_guard_needs_acceptrisk() {
+    let team = team().await;
+    for (name, mode) in [("opens", "Enforce"), ("trial", "Observe")] {
+        let boundary = postgres(name, &json!({"mode": mode, "deletionPolicy": "Open"}));
+        assert_allowed(team.create_as("owner", &boundary));
+    }
+    protect(&team, "enabled=true", "acceptrisk", || {
+        try_delete(&team, "editor", "wb/opens")
+    })
+    .await;
+
+    assert_allowed(try_delete(&team, "admin", "wb/opens"));
+    assert_allowed(try_delete(&team, "editor", "wb/trial"));
+    assert_allowed(try_delete(&team, "editor", "wb/db"));
+
+    for (lock, mode, is_allowed) in [
+        ("fl/a", "Observe", true),
+        ("fl/a", "Enforce", false),
+        ("fl/cache", "Enforce", true),
+    ] {
+        let status = json!({"status": {"boundaries": [{"name": "opens", "mode": mode}]}});
+        let patch = [
+            "patch",
+            lock,
+            "-n",
+            &team.lab.namespace,
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            &status.to_string(),
+        ];
+        team.lab.plane.kubectl(&patch, "");
+
+        let (was_allowed, message) = try_delete(&team, "editor", lock);
+        assert_eq!(was_allowed, is_allowed, "{lock} {mode}: {message}");
+        assert_allowed(try_delete(&team, "admin", lock));
+    }
+}
+
+#[tokio::test]
 async fn the_row_of_a_deleted_critical_lock_is_no_way_to_downgrade_it() {
     let team = Team::new().await;
     for (name, class) in [
