@@ -313,3 +313,23 @@ fn the_deployment_lists_every_validating_policy_and_binding() {
         );
     }
 }
+
+/// The metrics name the locks of every namespace.
+#[test]
+fn other_namespaces_read_the_metrics_only_if_the_values_ask_for_it() {
+    let peers = json!([{"namespaceSelector": {"matchLabels": {"a": "b"}}}]);
+    let monitor = json!({"podMonitor": {"enabled": true}});
+    for (values, expected) in [
+        (json!({}), json!([{"podSelector": {}}])),
+        (json!({"metrics": monitor}), Value::Null),
+        (
+            json!({"metrics": monitor, "networkPolicy": {"from": peers}}),
+            peers,
+        ),
+    ] {
+        let objects = objects("metrics", &values);
+
+        let rule = &of_kind(&objects, "NetworkPolicy")["spec"]["ingress"][0];
+        assert_eq!(rule["from"], expected, "{values}");
+    }
+}

@@ -16,8 +16,12 @@ spec:
   - ports:
     - port: http
       protocol: TCP
-    {{- with .Values.networkPolicy.from }}
+    {{- if .Values.networkPolicy.from }}
     from:
-      {{- toYaml . | nindent 6 }}
+      {{- toYaml .Values.networkPolicy.from | nindent 6 }}
+    {{- else if not (or .Values.metrics.serviceMonitor.enabled .Values.metrics.podMonitor.enabled) }}
+    # The metrics name the locks of all teams, and nothing is known to scrape them.
+    from:
+    - podSelector: {}
     {{- end }}
 {{- end }}
