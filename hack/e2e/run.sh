@@ -198,6 +198,7 @@ kubectl wait -n fencedlock pod -l app.kubernetes.io/name=fencedlock --for=delete
 is "operators" "" "$(operators)"
 is "locks" 6 "$(kubectl get fencedlocks -n demo -o jsonpath='{.items[*].spec.class}' | wc -w)"
 is "the epoch" 4 "$(lock '{.status.epoch}')"
+is "locks that are still Enforced" 0 "$(kubectl get fencedlocks -A -o jsonpath='{.items[?(@.status.verdict=="Enforced")].metadata.name}' | wc -w)"
 test_fleet_after_uninstall
 
 step "A namespace with locks can be deleted while no operator runs"

@@ -16,7 +16,7 @@ use fencedlock_client::{
 use fencedlock_kubernetes::objects::ApiServers;
 use fencedlock_operator::{
     Discovery, Election, Metrics, Scope, Settings,
-    uninstall::{OwnDeployment, run_until_uninstalled},
+    uninstall::{OwnDeployment, run_until_uninstalled, withdraw},
 };
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_store::OperatorIdentity;
@@ -86,6 +86,9 @@ pub(super) struct Args {
     /// To test an installed operator's account, use fencedlock check
     #[arg(long)]
     check: bool,
+    /// Withdraw the verdicts that an uninstalled operator has left, and exit
+    #[arg(long, conflicts_with = "check")]
+    withdraw: bool,
     /// Log format
     #[arg(long, env = "FENCEDLOCK_LOG_FORMAT", default_value = "text")]
     log_format: LogFormat,
@@ -138,6 +141,10 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
         return super::failure::runtime()?.block_on(check(args, settings));
     }
 
+    if args.withdraw {
+        return super::failure::runtime()?.block_on(withdraw_verdicts(args, &settings.scope));
+    }
+
     let listener = args.listen.map(bind).transpose()?;
     super::failure::runtime()?.block_on(serve(args, settings, listener))
 }
@@ -172,6 +179,15 @@ async fn check(args: &Args, settings: Settings) -> Result<u8, Failure> {
         writeln!(out, "{problem}")?;
     }
     Ok(EXIT_PROBLEM_FOUND)
+}
+
+/// `--withdraw`: the chart's hook after `helm uninstall`.
+async fn withdraw_verdicts(args: &Args, scope: &Scope) -> Result<u8, Failure> {
+    let (client, _) = connect(args.context.as_deref()).await?;
+    withdraw(&client, scope)
+        .await
+        .map_err(|error| Failure::Other(error.to_string()))?;
+    Ok(0)
 }
 
 fn election(namespace: String, name: String) -> Result<Election, Failure> {

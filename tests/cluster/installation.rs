@@ -165,7 +165,8 @@ struct Installed(tokio::process::Child);
 impl Installed {
     /// Returns once the operator has seen its Deployment.
     async fn start(lab: &Lab) -> Self {
-        lab.apply_templates("fencedlock", &["deployment"], &[]);
+        let namespaces = format!("--set=namespaces={{{}}}", lab.namespace);
+        lab.apply_templates("fencedlock", &["deployment"], &[&namespaces]);
         let reads = || {
             let requests = lab.plane.requests_of(&lab.operator_user());
             let is_list = |request: &&Value| {

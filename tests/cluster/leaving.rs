@@ -357,7 +357,7 @@ async fn adopting_and_leaving_disturbs_no_application_and_leaves_nothing_behind(
     assert_eq!(sqlstate(&without_library, UPDATE).await, "FL001");
 
     let printed = kubectl(&lab, &["delete", "-f", path]);
-    run_helm(&["uninstall", &release]);
+    run_helm(&["uninstall", &release, "--no-hooks"]);
     assert!(
         printed.contains("opens the guards of this lock")
             && printed.contains("opens this boundary's guard"),

@@ -1,9 +1,7 @@
 //! Withdraws the operator's verdicts when its installation is deleted, because nothing would update them again.
 //!
-//! This is best effort: `helm uninstall` deletes the operator's permissions just after its Deployment, long
-//! before the pod is told to stop. So the operator watches its Deployment and acts at once.
-//!
-//! Start with [`run_until_uninstalled`].
+//! The operator watches its Deployment and acts at once, in [`run_until_uninstalled`]. But `helm uninstall`
+//! deletes its permissions moments later, so the chart's hook then runs [`withdraw`] with permissions of its own.
 
 use std::{fmt::Debug, pin::pin, str::FromStr, time::Duration};
 
@@ -27,7 +25,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::{run::Stopped, settings::Scope};
+use super::{error::is_not_found, run::Stopped, settings::Scope};
 
 /// The timeout of the check at the end of an ordinary shutdown.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,6 +37,11 @@ const PAGE_SIZE: u32 = 100;
 const MAX_ATTEMPTS: usize = 4;
 const MESSAGE: &str = "the operator was uninstalled, so nothing tests the guards or admits a new owner: \
                        install it again, or remove the guards and delete this object";
+
+/// A request that failed while verdicts were withdrawn.
+#[derive(Debug, thiserror::Error)]
+#[error("not all verdicts were withdrawn: {}", apiserver::error_message(.0))]
+pub struct NotWithdrawn(Box<kube::Error>);
 
 /// The Deployment that runs this operator.
 #[derive(Clone, Debug)]
@@ -80,11 +83,10 @@ pub async fn run_until_uninstalled(
 
     if is_uninstalled {
         tracing::info!("the operator is being uninstalled, and withdraws its verdicts");
-        if timeout(WITHDRAWAL_TIMEOUT, withdraw_verdicts(client, scope))
-            .await
-            .is_err()
-        {
-            tracing::warn!("not all verdicts were withdrawn in time");
+        match timeout(WITHDRAWAL_TIMEOUT, withdraw(client, scope)).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::warn!("{error}"),
+            Err(_) => tracing::warn!("not all verdicts were withdrawn in time"),
         }
     }
 
@@ -144,8 +146,11 @@ impl OwnDeployment {
     }
 }
 
-/// Withdraws the verdicts of all locks and boundaries in the scope.
-async fn withdraw_verdicts(client: &Client, scope: &Scope) {
+/// Withdraws the verdicts of all locks and boundaries in the scope. A running operator would restore them.
+///
+/// # Errors
+/// Returns the first failed request, after it has tried every other object.
+pub async fn withdraw(client: &Client, scope: &Scope) -> Result<(), NotWithdrawn> {
     let since = truncate_to_seconds(Timestamp::now());
     let withdrawal = Withdrawal {
         reason: Reason::OperatorUninstalled,
@@ -159,20 +164,19 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
         Scope::Cluster => vec![None],
         Scope::Namespaces(names) => names.iter().map(|name| Some(name.as_str())).collect(),
     };
-    join_all(namespaces.into_iter().map(async |namespace| {
+    let results = join_all(namespaces.into_iter().map(async |namespace| {
         let (locks, boundaries) = futures::join!(
             update_all(client, namespace, &lock),
             update_all(client, namespace, &boundary)
         );
-        if let Err(error) = locks.and(boundaries) {
-            tracing::warn!(
-                namespace,
-                "not all verdicts were withdrawn: {}",
-                apiserver::error_message(&error)
-            );
-        }
+        locks.and(boundaries)
     }))
     .await;
+
+    results
+        .into_iter()
+        .collect::<kube::Result<()>>()
+        .map_err(|error| NotWithdrawn(Box::new(error)))
 }
 
 fn withdraw_lock(withdrawal: &Withdrawal<'_>, lock: &mut FencedLock) {
@@ -223,7 +227,11 @@ where
     let mut params = ListParams::default().limit(PAGE_SIZE);
     let mut outcome = Ok(());
     loop {
-        let page = api(namespace).list(&params).await?;
+        let page = match api(namespace).list(&params).await {
+            // The CRD was deleted with the release.
+            Err(error) if is_not_found(&error) => return outcome,
+            result => result?,
+        };
 
         let writes = stream::iter(page.items)
             .map(|object| update(api(object.namespace().as_deref()), object, change));
@@ -270,8 +278,12 @@ where
             .await
         {
             Err(kube::Error::Api(status)) if status.is_conflict() && attempts < MAX_ATTEMPTS => {
-                object = api.get(&name).await?;
+                let Some(current) = api.get_opt(&name).await? else {
+                    return Ok(());
+                };
+                object = current;
             }
+            Err(error) if is_not_found(&error) => return Ok(()),
             result => return result.map(drop),
         }
     }

@@ -138,7 +138,7 @@ async fn upgrade_each(name: &str, releases: &[PathBuf]) {
             release(),
             "{version:?}: an absent value must render like its default"
         );
-        run(&["uninstall", "fencedlock"]);
+        run(&["uninstall", "fencedlock", "--no-hooks"]);
     }
 }
 

@@ -295,7 +295,7 @@ mod extended {
             })
             .await;
         }
-        run_helm(&["uninstall", "fencedlock"]);
+        run_helm(&["uninstall", "fencedlock", "--no-hooks"]);
         fixture.until_admitted(&leader).await;
 
         assert!(notes.contains(EMERGENCY_COMMAND), "{notes}");
