@@ -104,6 +104,9 @@ guard:
   # depends on the operator at each failover. An example entry:
   # `{serviceAccount: cert-manager/cert-manager, lock: kube-system/cert-manager}`
   writers: []
+  # Further entries of `guard.writers`, as a map from the account to its lock. Helm merges maps and replaces lists, so `fencedlock init`
+  # writes this form. An empty lock removes an entry. An example entry: `cert-manager/cert-manager: kube-system/cert-manager`
+  accounts: {}
 
 crds:
   # Installs and upgrades the CustomResourceDefinitions with the release.
@@ -150,7 +153,8 @@ metrics:
 networkPolicy:
   # A NetworkPolicy for the operator's pods.
   enabled: true
-  # Who may read the metrics: a list of NetworkPolicyPeers. If empty, every pod in the cluster. The kubelet's probes are always allowed.
+  # Who may read the metrics: a list of NetworkPolicyPeers. They name locks of all namespaces. If empty, the pods of the release's
+  # namespace, or with a ServiceMonitor or PodMonitor every pod. The kubelet's probes are always allowed.
   from: []
 
 podDisruptionBudget:
@@ -167,6 +171,7 @@ admission:
   # them needs cluster-wide permissions.
   enabled: true
   # Deleting a critical lock or any WriteBoundary needs `acceptrisk`, unless its namespace is being deleted. Give the verb to what prunes them.
+  # Without this value, only a deletion that can open an enforcing guard needs it.
   protectDeletions: false
   # Switching a boundary from mode Enforce to Observe needs `acceptrisk`. That switch ends a lock-out, so give the verb to whoever is on call.
   protectEnforce: false

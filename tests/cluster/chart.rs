@@ -2,6 +2,7 @@
 
 mod least_privilege;
 mod protection;
+mod releases;
 mod upgrade;
 
 use fencedlock_lab::Lab;
@@ -797,7 +798,8 @@ async fn a_trial_becomes_a_release() {
             "--dry-run=server",
             "--set",
         ];
-        let output = helm(&[&args, &["guard.install=false"][..], extra].concat());
+        let values = format!("guard.install=false,namespaces={{{}}}", lab.namespace);
+        let output = helm(&[&args, &[&*values][..], extra].concat());
         (
             output.status.success(),
             String::from_utf8(output.stderr).unwrap(),

@@ -11,7 +11,7 @@ use fencedlock_core::api::Verdict;
 use fencedlock_lab::{
     Lab,
     lease::{LONG_LEASE, acquired_at},
-    service_account::{ACCOUNT, Fixture},
+    service_account::{ACCOUNT, Fixture, LOCK},
 };
 use fencedlock_store::operator_login;
 use fencedlock_test_servers::{
@@ -238,7 +238,7 @@ impl<'a> Shell<'a> {
     }
 }
 
-/// Applies the generated Helm values. This control plane has the chart's objects, but no Helm release to upgrade.
+/// Applies the generated Helm values beside the fixture's. This control plane has the chart's objects, but no Helm release to upgrade.
 pub fn enrol(lab: &Lab, shell: &Shell<'_>) {
     let namespace = &lab.namespace;
     let values = shell.path("helm-values.yaml");
@@ -253,7 +253,10 @@ pub fn enrol(lab: &Lab, shell: &Shell<'_>) {
     ];
     let settings = [
         "--set",
-        &format!("namespaces={{{namespace}}}"),
+        &format!(
+            "namespaces={{{namespace}}},guard.writers[0].serviceAccount={namespace}/{ACCOUNT},\
+             guard.writers[0].lock={namespace}/{LOCK}"
+        ),
         "--values",
         values.to_str().unwrap(),
     ];

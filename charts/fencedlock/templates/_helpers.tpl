@@ -108,6 +108,18 @@ seccompProfile:
 fencedlock-heartbeat{{ with .Values.namespaces }}-{{ uniq . | sortAlpha | join "," | sha256sum | trunc 10 }}{{ end }}
 {{- end }}
 
+{{/* The entries of guard.writers and guard.accounts, as a JSON list in the form of the former. With --reuse-values, null cannot remove a key, so an empty lock does. */}}
+{{- define "fencedlock.writers" -}}
+{{- $writers := .Values.guard.writers | default list }}
+{{- range $account, $lock := .Values.guard.accounts }}
+{{- $entry := dict "serviceAccount" $account "lock" $lock }}
+{{- if and $lock (not (has $entry $writers)) }}
+{{- $writers = append $writers $entry }}
+{{- end }}
+{{- end }}
+{{- toJson $writers }}
+{{- end }}
+
 {{/* What status, ui and audit --cluster read besides locks. These rules count only in a ClusterRoleBinding. */}}
 {{- define "fencedlock.readerRules" -}}
 # Whether an operator is running. RBAC cannot limit a list to the label of its heartbeat.
@@ -119,7 +131,7 @@ fencedlock-heartbeat{{ with .Values.namespaces }}-{{ uniq . | sortAlpha | join "
   resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
   resourceNames: [fencedlock-guard, fencedlock-create, fencedlock-named, fencedlock-writers-enforce.{{ .Release.Namespace }}]
   verbs: [list]
-{{- with .Values.guard.writers }}
+{{- with include "fencedlock.writers" . | fromJsonArray }}
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [roles, rolebindings]
   resourceNames:

@@ -1,4 +1,4 @@
-{{- with .Values.guard.writers }}
+{{- with include "fencedlock.writers" . | fromJsonArray }}
 {{- $name := printf "fencedlock-writers-election.%s" $.Release.Namespace }}
 {{- $users := list }}
 {{- range . }}

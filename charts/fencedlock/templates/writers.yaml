@@ -1,6 +1,10 @@
-{{- if .Values.guard.writers }}
+{{- $writers := include "fencedlock.writers" . | fromJsonArray }}
+{{- if $writers }}
+{{- if gt (len $writers) 256 }}
+{{- fail "guard.writers and guard.accounts have more than 256 entries: move some to another release" }}
+{{- end }}
 {{- if not .Values.guard.enabled }}
-{{- fail "guard.writers requires guard.enabled, which lets the operator test the guard at every API server" }}
+{{- fail "an entry of guard.writers or guard.accounts requires guard.enabled, which lets the operator test the guard at every API server" }}
 {{- end }}
 {{- $namespace := .Release.Namespace }}
 {{- $operator := printf "system:serviceaccount:%s:%s" $namespace (include "fencedlock.serviceAccountName" .) }}
@@ -9,20 +13,20 @@
 {{- $users := list }}
 {{- $roles := list }}
 {{- $keys := list }}
-{{- range concat $canaries .Values.guard.writers }}
+{{- range concat $canaries $writers }}
 {{- $user := print "system:serviceaccount:" (replace "/" ":" .serviceAccount) }}
 {{- $role := print "fencedlock-writer." (replace "/" "." .serviceAccount) }}
 {{- $key := print (.lock | default "") "/" (base .serviceAccount) }}
 {{- if has $user (prepend $.Values.guard.operators $operator) }}
-{{- fail (printf "guard.writers: %s is the operator's own ServiceAccount, and a fenced operator could never reopen the guard: remove the entry" .serviceAccount) }}
+{{- fail (printf "guard.writers or guard.accounts: %s is the operator's own ServiceAccount, and a fenced operator could never reopen the guard: remove the entry" .serviceAccount) }}
 {{- end }}
 {{- if or (has $user $users) (has $key $keys) }}
-{{- fail (printf "guard.writers: %s is listed twice, or its lock has another account of that name: keep one entry" .serviceAccount) }}
+{{- fail (printf "guard.writers or guard.accounts: %s is listed twice, or its lock has another account of that name: keep one entry" .serviceAccount) }}
 {{- end }}
 {{- if and .lock $.Values.namespaces }}
 {{- range list (dir .lock) (dir .serviceAccount) }}
 {{- if not (has . $.Values.namespaces) }}
-{{- fail (printf "guard.writers refers to namespace %s, which the operator does not serve: add it to namespaces" .) }}
+{{- fail (printf "guard.writers or guard.accounts refers to namespace %s, which the operator does not serve: add it to namespaces" .) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -51,7 +51,7 @@ pub(crate) fn boundary_head(
 }
 
 impl Controller<'_> {
-    /// The account and the lock of its entry in the chart's `guard.writers`.
+    /// The account and the lock of its entry in the chart's `guard.accounts`.
     pub(crate) fn enrolment(&self) -> [String; 2] {
         [
             format!("{}/{}", self.pod_namespace, self.account),

@@ -1,7 +1,5 @@
 //! Fences a workload that elects a leader with a boundary of type ServiceAccount. The workload is not changed.
 
-use std::fmt::Write as _;
-
 use fencedlock_catalog::systems::unknown_effects;
 use fencedlock_core::util::command_target::Program;
 use fencedlock_core::{api::BoundaryType, util::text::yaml_quoted};
@@ -133,7 +131,7 @@ fn add_steps(
     lock.add_enforce_steps(boundary, trial, choices, output);
 }
 
-/// Renders the chart's `guard.writers`. Includes the existing entries, because Helm replaces a list as a whole.
+/// Renders the entry of the chart's `guard.accounts`. Helm adds it to that map, whereas it would replace a list.
 fn helm_values(existing: &[[String; 2]], own: &[String; 2]) -> Result<String, InitError> {
     let [account, lock] = own;
     if let Some([_, other]) = existing
@@ -142,22 +140,14 @@ fn helm_values(existing: &[[String; 2]], own: &[String; 2]) -> Result<String, In
     {
         return Err(InitError::Invalid(format!(
             "ServiceAccount {account} is enrolled for lock {other}, and can have only one: remove that entry \
-             from the chart's guard.writers, or give the workload its own account"
+             from the chart's values, or give the workload its own account"
         )));
     }
 
-    let mut text = String::from(
-        "# Values for the fencedlock chart. Helm replaces the whole list, and an account that is missing from it is\n\
-         # no longer fenced: compare it with `helm get values`.\nguard:\n  writers:\n",
-    );
-    for [account, lock] in existing.iter().filter(|entry| *entry != own).chain([own]) {
-        // Writing to a String cannot fail.
-        let _ = writeln!(
-            text,
-            "  - {{serviceAccount: {}, lock: {}}}",
-            yaml_quoted(account),
-            yaml_quoted(lock)
-        );
-    }
-    Ok(text)
+    Ok(format!(
+        "# Values for the fencedlock chart: the ServiceAccount, and the lock that may fence it.\n\
+         guard:\n  accounts:\n    {}: {}\n",
+        yaml_quoted(account),
+        yaml_quoted(lock)
+    ))
 }

@@ -50,7 +50,7 @@ pub struct WorkloadFacts {
     /// Each workload of its namespace that runs under `fencedlock run`, with the name of the lock.
     wrapped: Vec<(ObjectId, String)>,
     pub(super) operator_image: Option<String>,
-    /// The account and lock of each existing entry of the chart's `guard.writers`.
+    /// The account and lock of each enrolment that the chart has rendered.
     pub(super) enrolments: Vec<[String; 2]>,
     pub unread: Vec<String>,
     /// The lock in its code that is to be fenced.

@@ -32,7 +32,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
 };
 
 fn removal(_: GuardNames<'_>) -> String {
-    "remove the account from the chart's guard.writers, unless a running operator opens the guard"
+    "remove the account from the chart's values, unless a running operator opens the guard"
         .to_owned()
 }
 
