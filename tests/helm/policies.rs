@@ -28,7 +28,7 @@ fn rendered(values: &str) -> Vec<Value> {
 fn no_policy_has_variables_or_an_undefined_name() {
     for values in ["", "namespaces={x,z},guard.operators={other}"] {
         let policies = rendered(values);
-        assert_eq!(policies.len(), 18, "{values}");
+        assert_eq!(policies.len(), 19, "{values}");
         for policy in policies {
             let spec = policy["spec"].to_string();
             assert!(

@@ -148,7 +148,7 @@ async fn uninstall(
 
 /// Runs the pod's container with the token of its ServiceAccount.
 fn run_pod(lab: &Lab, pod: &Value) -> bool {
-    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let container = &pod["containers"][0];
     let variables = container["env"].as_array().unwrap().iter();
     let account = text(&pod["serviceAccountName"]);
@@ -186,6 +186,19 @@ async fn helm_uninstall_withdraws_the_verdicts_without_an_operator_and_ends_with
             before.grant
         )
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_hook_of_a_release_for_all_namespaces_succeeds_without_the_crds() {
+    let lab = Lab::on(ControlPlane::start("all-namespaces").for_this_test()).await;
+    run_helm(&lab, &["install", "everywhere", CHART, FURTHER_RELEASE]).unwrap();
+
+    uninstall(&lab, "everywhere", |pod| run_pod(&lab, pod))
+        .await
+        .unwrap();
+
+    let left = kubectl(&lab, &["get", "clusterroles,clusterrolebindings"]).1;
+    assert!(!left.contains("everywhere"), "{left}");
 }
 
 #[tokio::test]
