@@ -395,17 +395,9 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
     let operator = adopt(&lab, &db, spec.clone()).await;
     let unclaimed = db.session(&db.writer).await;
     let locks = Api::<FencedLock>::namespaced(lab.admin.clone(), &lab.namespace);
-    assert!(
-        locks
-            .get("a")
-            .await
-            .unwrap()
-            .status
-            .clone()
-            .unwrap_or_default()
-            .deletion_policy
-            .is_some()
-    );
+    let status = locks.get("a").await.unwrap().status.unwrap();
+    assert!(status.deletion_policy.is_some());
+    assert_eq!(status.boundaries[0].deletion_policy, status.deletion_policy);
 
     kubectl(&lab, &["delete", "fencedlock", "a"]);
     until_result(&unclaimed, "ok").await;

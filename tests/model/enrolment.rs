@@ -108,6 +108,7 @@ fn entries(enrolled: Option<(u8, u8)>, defect: Defect) -> Vec<BoundaryStatus> {
         uid: (defect != Defect::EnrolledWithoutUid).then(|| uid.to_string()),
         type_: None,
         mode: None,
+        deletion_policy: None,
         verdict: None,
         fence: None,
         contract: None,

@@ -51,12 +51,11 @@ protect-deletions:
 protect-deletions:
   operations: [DELETE]
   resources: [fencedlocks, writeboundaries]
-  # A lock's status may not yet show that one of its boundaries opens, so each enforcing one counts.
   applies: >-
     request.resource.resource == 'writeboundaries'
     ? oldObject.spec.?mode.orValue('') == 'Enforce'
     && (oldObject.spec.?deletionPolicy.orValue('') == 'Open' || oldObject.spec.?type.orValue('') == 'ServiceAccount')
-    : ${wasCritical} && oldObject.?status.?boundaries.orValue([]).exists(entry, entry.?mode.orValue('') == 'Enforce')
+    : ${wasCritical} && oldObject.?status.?boundaries.orValue([]).exists(entry, entry.?deletionPolicy.orValue('') == 'Open')
   validations:
   - expression: >-
       namespaceObject.status.phase == 'Terminating' || ${mayAcceptRisk}

@@ -137,12 +137,17 @@ async fn by_default_only_a_deletion_that_can_open_a_guard_needs_acceptrisk() {
     assert_allowed(try_delete(&team, "editor", "wb/trial"));
     assert_allowed(try_delete(&team, "editor", "wb/db"));
 
-    for (lock, mode, is_allowed) in [
-        ("fl/a", "Observe", true),
-        ("fl/a", "Enforce", false),
-        ("fl/cache", "Enforce", true),
+    for (lock, policy, is_allowed) in [
+        ("fl/a", None, true),
+        ("fl/a", Some("Open"), false),
+        ("fl/cache", Some("Open"), true),
     ] {
-        let status = json!({"status": {"boundaries": [{"name": "opens", "mode": mode}]}});
+        let mut entries =
+            json!([{"name": "db", "mode": "Enforce"}, {"name": "opens", "mode": "Enforce"}]);
+        if let Some(policy) = policy {
+            entries[1]["deletionPolicy"] = policy.into();
+        }
+        let status = json!({"status": {"boundaries": entries}});
         let patch = [
             "patch",
             lock,
@@ -156,7 +161,7 @@ async fn by_default_only_a_deletion_that_can_open_a_guard_needs_acceptrisk() {
         team.lab.plane.kubectl(&patch, "");
 
         let (was_allowed, message) = try_delete(&team, "editor", lock);
-        assert_eq!(was_allowed, is_allowed, "{lock} {mode}: {message}");
+        assert_eq!(was_allowed, is_allowed, "{lock} {policy:?}: {message}");
         assert_allowed(try_delete(&team, "admin", lock));
     }
 }

@@ -334,6 +334,11 @@ spec:
                       - AfterActivation
                       - AfterAcceptance
                       type: string
+                    deletionPolicy:
+                      description: "`Open` if the boundary enforces, and deleting the lock opens its guard."
+                      enum:
+                      - Open
+                      type: string
                     fence:
                       description: The epoch that the boundary is known to accept.
                       format: int64

@@ -634,6 +634,10 @@ pub struct BoundaryStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>", extend("enum" = ["Observe", "Enforce"]))]
     pub mode: Option<GuardMode>,
+    /// `Open` if the boundary enforces, and deleting the lock opens its guard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("enum" = ["Open"]))]
+    pub deletion_policy: Option<DeletionPolicy>,
     /// The boundary's verdict. Absent if the WriteBoundary does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<BoundaryVerdict>,

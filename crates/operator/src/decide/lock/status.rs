@@ -58,7 +58,14 @@ pub(super) fn next_status(
     let (conditions, stalls_at) = next_conditions(&facts, assessment, before, observed.now);
 
     let owner_epoch = decision.recorded().map(OwnerRecord::epoch);
-    let entries = boundary_statuses(observed, boundaries, &activations.all, owner_epoch, before);
+    let mut entries =
+        boundary_statuses(observed, boundaries, &activations.all, owner_epoch, before);
+    for entry in &mut entries {
+        let opens = entry.mode == Some(GuardMode::Enforce)
+            && context.opened_on_deletion.contains(&entry.name);
+        entry.deletion_policy = opens.then_some(DeletionPolicy::Open);
+    }
+
     let (fenced, fenced_as) = fencing.state().stored();
     let valid_until = evaluation
         .until
@@ -77,7 +84,7 @@ pub(super) fn next_status(
         owner: ownership.status.clone(),
         recent_owners: epochs.recent_owners.clone(),
         boundary_summary: summary(spec.class, evaluation.summary),
-        deletion_policy: deletion_policy(&entries, context),
+        deletion_policy: deletion_policy(&entries),
         boundaries: entries,
         proven_at: evaluation.proven_at.map(|at| Time(truncate_to_seconds(at))),
         valid_until: valid_until.map(|at| Time(truncate_to_seconds(at))),
@@ -123,7 +130,7 @@ fn verdict_since(verdict: Verdict, before: &FencedLockStatus, now: Timestamp) ->
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
-fn deletion_policy(entries: &[BoundaryStatus], context: &LockContext) -> Option<DeletionPolicy> {
+fn deletion_policy(entries: &[BoundaryStatus]) -> Option<DeletionPolicy> {
     let mut enforcing = entries
         .iter()
         .filter(|entry| entry.mode == Some(GuardMode::Enforce))
@@ -131,7 +138,7 @@ fn deletion_policy(entries: &[BoundaryStatus], context: &LockContext) -> Option<
     enforcing.peek()?;
 
     enforcing
-        .all(|entry| context.opened_on_deletion.contains(&entry.name))
+        .all(|entry| entry.deletion_policy == Some(DeletionPolicy::Open))
         .then_some(DeletionPolicy::Open)
 }
 
@@ -274,6 +281,7 @@ fn boundary_status(
         uid: None,
         type_: None,
         mode: None,
+        deletion_policy: None,
         verdict: None,
         fence: None,
         contract: None,
