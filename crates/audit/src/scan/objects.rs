@@ -12,7 +12,10 @@ use super::{
     files::{self, ReadOptions},
     render,
 };
-use crate::assess::read::AuditItem;
+use crate::{
+    assess::read::AuditItem,
+    manifests::{self, Chunk, ChunkContent, Selection},
+};
 
 /// The output of a chart with one set of values, or of a kustomization.
 #[derive(Debug)]
@@ -35,6 +38,11 @@ pub fn render(
     let is_stored =
         |path: &&String| *path != "-" && (Path::new(path).is_dir() || Path::new(path).is_file());
     let paths: Vec<_> = paths.iter().filter(is_stored).cloned().collect();
+    let names_no_chart = options.render.charts.is_empty() && options.render.values.is_empty();
+    if names_no_chart && !has_chart_or_kustomization(&paths, options)? {
+        return Ok(Vec::new());
+    }
+
     let discovered = files::gather(&paths, options, &namespace)?.discovered;
 
     let directories = paths.iter().map(Path::new).filter(|path| path.is_dir());
@@ -54,6 +62,28 @@ pub fn render(
         files: rendered.files,
     };
     Ok(rendered.into_iter().map(convert).collect())
+}
+
+/// Searches without parsing a document, which would take most of the time.
+fn has_chart_or_kustomization(
+    paths: &[String],
+    options: &ReadOptions<'_>,
+) -> Result<bool, ScanError> {
+    let selection = Selection {
+        exclude: options.exclude,
+        other_files: |_, _| false,
+        hidden_directories: true,
+    };
+    let needs_rendering = |chunk: Chunk| {
+        matches!(
+            chunk.content,
+            ChunkContent::Chart(_) | ChunkContent::Kustomization(_)
+        )
+    };
+
+    let mut is_found = false;
+    manifests::read(paths, selection, needs_rendering, |found| is_found |= found)?;
+    Ok(is_found)
 }
 
 /// Describes a finding that is about a file instead of an object.
