@@ -39,6 +39,7 @@ pub mod write;
 
 pub use error::Error;
 pub use metrics::Metrics;
+pub use objects::parsed::{Malformed, ParsedObject};
 pub use preflight::check;
 pub use run::{Stopped, run};
 pub use settings::{Discovery, Election, Scope, Settings, replica_name};

@@ -1,18 +1,21 @@
 //! Reads many locks, with the same checks for a stale status as for a single one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
+    io,
+};
 
 use fencedlock_client::{
     apiserver::{self, RequestError},
     lease::dated_lease::DatedLease,
 };
 use fencedlock_core::api::{FencedLock, WriteBoundary};
+use fencedlock_operator::ParsedObject;
 use fencedlock_rules::installation::Note;
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
-use kube::{
-    Api, Client, Resource, ResourceExt,
-    api::{ApiResource, DynamicObject, ListParams},
-};
+use kube::{Api, Client, Resource, ResourceExt, api::ListParams, core::NamespaceResourceScope};
+use serde::de::DeserializeOwned;
 
 use super::{
     gather::{LockDetails, check_installation},
@@ -82,10 +85,13 @@ impl Listing {
         let related = Related::read(client, namespace, &mut notes).await;
         let mut details = Vec::new();
         let mut locks = Vec::new();
-        for object in objects {
-            match object.clone().try_parse() {
+        for ParsedObject { object, text } in objects {
+            match object {
                 Ok(lock) => details.push(related.details(lock)),
-                Err(error) => locks.push(Row::malformed(object, &error.to_string())),
+                Err(malformed) => {
+                    let object = serde_json::from_str(&text).map_err(io::Error::from)?;
+                    locks.push(Row::malformed(object, &malformed.error));
+                }
             }
         }
 
@@ -135,7 +141,7 @@ impl Related {
         let boundaries: BTreeMap<_, WriteBoundary> = boundaries
             .into_iter()
             .flatten()
-            .filter_map(|object| Some((key(&object), object.try_parse().ok()?)))
+            .filter_map(|object| Some((key(&object), object.object.ok()?)))
             .collect();
 
         let mut referring = BTreeMap::<_, Vec<_>>::new();
@@ -182,16 +188,21 @@ impl Related {
     }
 }
 
-/// Lists objects without parsing them, so that a malformed one hides no other.
-async fn list<K: Resource<DynamicType = ()>>(
+/// Lists objects so that a malformed one hides no other.
+async fn list<K>(
     client: &Client,
     namespace: Option<&str>,
     params: ListParams,
-) -> kube::Result<Vec<DynamicObject>> {
-    let resource = ApiResource::erase::<K>(&());
+) -> kube::Result<Vec<ParsedObject<K>>>
+where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + Clone
+        + Debug
+        + DeserializeOwned,
+{
     let api = match namespace {
-        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
-        None => Api::all_with(client.clone(), &resource),
+        Some(namespace) => Api::namespaced(client.clone(), namespace),
+        None => Api::all(client.clone()),
     };
     apiserver::list_all(&api, params).await
 }

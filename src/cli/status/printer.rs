@@ -6,7 +6,7 @@ use fencedlock_core::util::text::printable;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::row::{COLUMNS, Cell, DEFAULT_COLUMNS, Row};
+use super::row::{COLUMNS, Cell, DEFAULT_COLUMNS, Row, RowObject};
 
 /// The spaces between two columns, as in kubectl.
 const GAP: usize = 3;
@@ -74,13 +74,13 @@ impl Printer {
             return Ok(self.table(&changed, now));
         }
 
-        let objects = changed.into_iter().map(|row| &row.object);
+        let objects = changed.into_iter().map(|row| row.object.to_json());
         if self.is_list {
-            return self.serialize(
-                &json!({"apiVersion": "v1", "kind": "List", "items": objects.collect::<Vec<_>>()}),
-            );
+            let mut list = json!({"apiVersion": "v1", "kind": "List"});
+            list["items"] = objects.collect();
+            return self.serialize(&list);
         }
-        objects.map(|object| self.serialize(object)).collect()
+        objects.map(|object| self.serialize(&object)).collect()
     }
 
     const fn is_table(&self) -> bool {
@@ -99,7 +99,7 @@ impl Printer {
         if self.is_table() {
             old.cells[..self.columns()] != new.cells[..self.columns()]
         } else {
-            old.object != new.object
+            old.object.to_json() != new.object.to_json()
         }
     }
 
@@ -163,7 +163,10 @@ fn gone(mut row: Row) -> Row {
         }
     };
     row.cells = COLUMNS.map(cell).to_vec();
-    row.object["status"] = Value::Null;
+
+    let mut object = row.object.to_json();
+    object["status"] = Value::Null;
+    row.object = RowObject::Json(object);
     row
 }
 
@@ -180,7 +183,7 @@ mod tests {
             namespace: "n".to_owned(),
             name: name.to_owned(),
             cells,
-            object,
+            object: RowObject::Json(object),
         }
     }
 

@@ -1,7 +1,9 @@
 //! One lock in a list: its cells, and the object with its current status. Pure.
 
+use std::sync::Arc;
+
 use fencedlock_core::{
-    api::{FencedLockStatus, Reason, Verdict},
+    api::{FencedLock, FencedLockStatus, Reason, Verdict},
     util::text::age,
 };
 use fencedlock_rules::{
@@ -69,7 +71,23 @@ pub(super) struct Row {
     /// The values of [`COLUMNS`]. Missing ones are empty.
     pub(super) cells: Vec<Cell>,
     /// The FencedLock, without the statements in its status that are no longer true.
-    pub(super) object: Value,
+    pub(super) object: RowObject,
+}
+
+/// A table needs no JSON, so a lock is converted only when it is printed or compared.
+#[derive(Clone, Debug)]
+pub(super) enum RowObject {
+    Lock(Arc<FencedLock>),
+    Json(Value),
+}
+
+impl RowObject {
+    pub(super) fn to_json(&self) -> Value {
+        match self {
+            Self::Lock(lock) => json!(**lock),
+            Self::Json(object) => object.clone(),
+        }
+    }
 }
 
 impl Row {
@@ -120,7 +138,7 @@ impl Row {
             namespace: lock.namespace().unwrap_or_default(),
             name: lock.name_any(),
             cells,
-            object: json!(lock),
+            object: RowObject::Lock(Arc::new(lock)),
         }
     }
 
@@ -141,7 +159,7 @@ impl Row {
             namespace: object.namespace().unwrap_or_default(),
             name: object.name_any(),
             cells,
-            object: json!(object),
+            object: RowObject::Json(json!(object)),
         }
     }
 }
@@ -224,7 +242,7 @@ mod tests {
 
     #[test]
     fn a_green_lock_names_a_stopped_operator() {
-        let lock = serde_json::from_value(row(&json!({})).object).unwrap();
+        let lock = serde_json::from_value(row(&json!({})).object.to_json()).unwrap();
         let mut details = LockDetails::new(lock, Vec::new(), Ok(None));
         details.notes.push(Note {
             is_outage: true,
@@ -239,8 +257,10 @@ mod tests {
 
     #[test]
     fn the_object_loses_an_expired_verdict_too() {
-        assert!(row(&json!({})).object["status"]["validUntil"].is_string());
-        let status = &row(&json!({"provenAt": "2026-12-01T11:00:00Z"})).object["status"];
+        assert!(row(&json!({})).object.to_json()["status"]["validUntil"].is_string());
+        let status = &row(&json!({"provenAt": "2026-12-01T11:00:00Z"}))
+            .object
+            .to_json()["status"];
         assert_eq!(
             [&status["verdict"], &status["fenced"], &status["validUntil"]],
             [&json!("Unproven"), &json!("No"), &Value::Null]

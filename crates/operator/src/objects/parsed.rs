@@ -14,15 +14,15 @@ use serde_json::{Value, value::RawValue};
 
 /// An object from the API server, either parsed or malformed.
 #[derive(Clone, Debug)]
-pub(crate) struct ParsedObject<K> {
-    pub(crate) object: Result<K, Malformed>,
+pub struct ParsedObject<K> {
+    pub object: Result<K, Malformed>,
     /// The object's JSON.
-    pub(crate) text: Box<str>,
+    pub text: Box<str>,
 }
 
 /// An object that cannot be deserialized as its kind.
 #[derive(Clone, Debug)]
-pub(crate) struct Malformed {
+pub struct Malformed {
     /// The deserialization error.
     pub error: String,
     /// The object's metadata.
