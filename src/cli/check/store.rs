@@ -38,6 +38,8 @@ pub(super) struct Stores<'a> {
     /// The stores that were read. The key consists of the boundary and its lock's spec, so a store is read again only
     /// after a fix has changed one of them.
     pub(super) previews: HashMap<String, Preview>,
+    /// The guards of the namespace in the current pass.
+    pub(super) guards: HashMap<GuardId, Vec<Guard>>,
 }
 
 /// What a [`StoreReading`] lacks.
@@ -50,6 +52,17 @@ pub(super) struct Omissions {
 }
 
 impl Stores<'_> {
+    /// Begins a pass over the boundaries of `namespace`.
+    pub(super) fn index_guards(&mut self, namespace: &Namespace) {
+        self.guards.clear();
+        for boundary in namespace.boundaries() {
+            let (ids, guard) = guard_with_ids(&self.cluster, self.secrets.namespace, boundary);
+            for id in ids {
+                self.guards.entry(id).or_default().push(guard.clone());
+            }
+        }
+    }
+
     /// Reads the Secrets and the store of a boundary. Also returns what could not be read.
     pub(super) async fn read(
         &mut self,
@@ -154,14 +167,7 @@ impl Stores<'_> {
         reading
             .diagnosis
             .extend(shared_writer(&self.secrets, namespace, boundary).await);
-        let guards = guards(&backends, namespace, self.secrets.namespace);
-        let with_id = |id: &GuardId| {
-            guards
-                .iter()
-                .filter(|(ids, _)| ids.contains(id))
-                .map(|(_, guard)| guard.clone())
-                .collect()
-        };
+        let with_id = |id: &GuardId| self.guards.get(id).into_iter().flatten().collect();
         omitted.unknown.extend(preview.add_to(reading, boundary, with_id).map(|error| {
             format!("its store was not checked: {error}. If only pods can reach it, forward its port, and pass --address")
         }));
@@ -232,7 +238,7 @@ async fn shared_writer(
     namespace: &Namespace,
     boundary: &WriteBoundary,
 ) -> Option<Problem> {
-    for other in &namespace.boundaries {
+    for other in namespace.boundaries() {
         if let Some(shared) = SharedWriter::between(boundary, other)
             // The workers of two applied guards that enforce must hold both locks, or the status reports a lock-out.
             && (shared.observes || boundary.status.is_none() || other.status.is_none())
@@ -246,20 +252,8 @@ async fn shared_writer(
     None
 }
 
-/// The namespace's guards with their IDs. One that is not applied yet is expected to be proven if it enforces.
-fn guards(
-    backends: &BuiltInBackends,
-    namespace: &Namespace,
-    name: &str,
-) -> Vec<(Vec<GuardId>, Guard)> {
-    namespace
-        .boundaries
-        .iter()
-        .map(|boundary| guard_with_ids(backends, name, boundary))
-        .collect()
-}
-
-/// The guard of a boundary in the namespace `name`, and the IDs by which its store refers to it.
+/// The guard of a boundary in the namespace `name`, and the IDs by which its store refers to it. One that is not
+/// applied yet is expected to be proven if it enforces.
 fn guard_with_ids(
     backends: &BuiltInBackends,
     name: &str,

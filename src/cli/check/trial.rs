@@ -39,6 +39,15 @@ use crate::cli::{
 const MAX_PASSES: usize = 6;
 /// The namespace and the ServiceAccount of the chart's default installation.
 const DEFAULT_OPERATOR: &str = "fencedlock";
+/// The kinds of the manifests that [`Stores`] reads.
+const KINDS_FOR_STORES: [&str; 6] = [
+    "Secret",
+    "Role",
+    "RoleBinding",
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "CustomResourceDefinition",
+];
 
 /// The kind and name of a lock or a boundary.
 type Key = (&'static str, String);
@@ -164,10 +173,14 @@ impl Trial<'_> {
         given: &BTreeMap<Key, Declaration>,
     ) -> (Pass, BTreeMap<Key, Value>) {
         let operator = self.operator_account(namespace).await;
+
+        // These are searched for each boundary, so the many other manifests are left out.
+        let is_read = |manifest: &&Manifest| KINDS_FOR_STORES.contains(&manifest.kind());
+        let manifests: Vec<_> = self.manifests.iter().filter(is_read).cloned().collect();
         let mut stores = Stores {
             secrets: Secrets {
                 client: self.client,
-                manifests: self.manifests,
+                manifests: &manifests,
                 namespace,
             },
             address: self.address,
@@ -178,6 +191,7 @@ impl Trial<'_> {
             operator_error: operator.as_ref().err(),
             cluster: BuiltInBackends::new(read_only::client(self.client)),
             previews: HashMap::new(),
+            guards: HashMap::new(),
         };
 
         let mut objects: BTreeMap<_, _> = given
@@ -239,11 +253,7 @@ impl Trial<'_> {
         objects: &BTreeMap<Key, Value>,
     ) -> Pass {
         let mut pass = Pass::default();
-        let mut namespace = Namespace {
-            locks: Vec::new(),
-            boundaries: Vec::new(),
-            now: self.now,
-        };
+        let mut namespace = Namespace::new(self.now);
 
         for (key, object) in objects {
             let errors = parse_into(&mut namespace, stores, key.0, object);
@@ -255,20 +265,25 @@ impl Trial<'_> {
             }
         }
 
-        for lock in &namespace.locks {
+        let named_by_given: BTreeSet<_> = objects
+            .iter()
+            .filter(|(key, _)| key.0 == BOUNDARY && is_from_manifest(given, key))
+            .filter_map(|(_, object)| named_lock(object))
+            .collect();
+        let is_given_boundary = |name: &String| is_from_manifest(given, &(BOUNDARY, name.clone()));
+
+        for lock in namespace.locks() {
             let key = (LOCK, lock.metadata.name.clone().unwrap_or_default());
-            let has_given_boundary = objects.iter().any(|(boundary, object)| {
-                is_from_manifest(given, boundary)
-                    && boundary.0 == BOUNDARY
-                    && (named_lock(object) == Some(&key.1)
-                        || lock.spec.write_boundaries.contains(&boundary.1))
-            });
-            if is_from_manifest(given, &key) || has_given_boundary {
+            if is_from_manifest(given, &key)
+                || named_by_given.contains(key.1.as_str())
+                || lock.spec.write_boundaries.iter().any(is_given_boundary)
+            {
                 pass.add_lock(&key, &namespace, lock);
             }
         }
 
-        for boundary in &namespace.boundaries {
+        stores.index_guards(&namespace);
+        for boundary in namespace.boundaries() {
             let name = boundary.metadata.name.clone().unwrap_or_default();
             let key = (BOUNDARY, name);
             if is_from_manifest(given, &key) {
@@ -328,11 +343,11 @@ fn parse_into(
         .collect();
 
     let parsed = if kind == LOCK {
-        FencedLock::deserialize(object).map(|lock| namespace.locks.push(lock))
+        FencedLock::deserialize(object).map(|lock| namespace.add_lock(lock))
     } else {
         WriteBoundary::deserialize(object).map(|mut boundary| {
             stores.redirect(&mut boundary);
-            namespace.boundaries.push(boundary);
+            namespace.add_boundary(boundary);
         })
     };
 

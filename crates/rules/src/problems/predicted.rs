@@ -3,6 +3,8 @@
 //!
 //! Start with [`Namespace`]. The steps that every new boundary goes through, such as mode Observe, are left out.
 
+use std::collections::HashMap;
+
 use fencedlock_core::{
     api::{
         BoundaryVerdict, Coverage, FencedLock, LimitName, Problem, Reason, WriteBoundary,
@@ -37,9 +39,21 @@ use crate::{
 /// The valid locks and boundaries that a namespace would have.
 #[derive(Debug)]
 pub struct Namespace {
-    pub locks: Vec<FencedLock>,
-    pub boundaries: Vec<WriteBoundary>,
-    pub now: Timestamp,
+    locks: Vec<FencedLock>,
+    boundaries: Vec<WriteBoundary>,
+    /// The position of each lock, by its name.
+    lock_by_name: HashMap<String, usize>,
+    /// The positions of the boundaries that declare each target.
+    boundaries_by_target: HashMap<OwnedTarget, Vec<usize>>,
+    now: Timestamp,
+}
+
+/// The store ID and the name of a target that no two locks may guard.
+type OwnedTarget = (String, [String; 2]);
+
+fn owned_targets(boundary: &WriteBoundary) -> impl Iterator<Item = OwnedTarget> {
+    let targets = boundary.spec.targets().into_iter();
+    targets.map(|(store, name)| (store, name.map(str::to_owned)))
 }
 
 /// What was read from a boundary's Secrets and store.
@@ -135,16 +149,49 @@ pub fn note_unchecked_store(boundary: &WriteBoundary, problems: &mut [Problem]) 
 }
 
 impl Namespace {
+    pub fn new(now: Timestamp) -> Self {
+        Self {
+            locks: Vec::new(),
+            boundaries: Vec::new(),
+            lock_by_name: HashMap::new(),
+            boundaries_by_target: HashMap::new(),
+            now,
+        }
+    }
+
+    pub fn add_lock(&mut self, lock: FencedLock) {
+        self.lock_by_name.insert(lock.name_any(), self.locks.len());
+        self.locks.push(lock);
+    }
+
+    pub fn add_boundary(&mut self, boundary: WriteBoundary) {
+        for target in owned_targets(&boundary) {
+            self.boundaries_by_target
+                .entry(target)
+                .or_default()
+                .push(self.boundaries.len());
+        }
+        self.boundaries.push(boundary);
+    }
+
+    pub fn locks(&self) -> &[FencedLock] {
+        &self.locks
+    }
+
+    pub fn boundaries(&self) -> &[WriteBoundary] {
+        &self.boundaries
+    }
+
     pub fn lock(&self, name: &str) -> Option<&FencedLock> {
-        self.locks.iter().find(|lock| lock.name_any() == name)
+        self.locks.get(*self.lock_by_name.get(name)?)
     }
 
     /// The problems of one of its boundaries.
     pub fn of_boundary(&self, boundary: &WriteBoundary, reading: &StoreReading) -> Vec<Problem> {
-        let mut other_locks: Vec<_> = self.locks.iter().map(ResourceExt::name_any).collect();
-        if other_locks.contains(&boundary.spec.lock_ref.name) {
-            other_locks.clear();
-        }
+        let other_locks = match self.lock(&boundary.spec.lock_ref.name) {
+            Some(_) => Vec::new(),
+            None => self.locks.iter().map(ResourceExt::name_any).collect(),
+        };
 
         let checks = Checks {
             other_locks: &other_locks,
@@ -192,15 +239,12 @@ impl Namespace {
         let lock = self.lock(&spec.lock_ref.name);
         let error = lock.and_then(|lock| transactions::lock_error(&lock.spec, spec));
 
-        let targets = spec.targets();
-        let rival = self.boundaries.iter().find(|other| {
-            other.spec.lock_ref != spec.lock_ref
-                && other
-                    .spec
-                    .targets()
-                    .iter()
-                    .any(|target| targets.contains(target))
-        });
+        let rival = owned_targets(boundary)
+            .filter_map(|target| self.boundaries_by_target.get(&target))
+            .flatten()
+            .filter(|position| self.boundaries[**position].spec.lock_ref != spec.lock_ref)
+            .min()
+            .map(|position| &self.boundaries[*position]);
 
         boundary::evaluate(&BoundaryVerdictInput {
             spec,
