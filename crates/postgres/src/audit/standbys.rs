@@ -25,7 +25,7 @@ const CLOUDNATIVEPG_REMEDY: &str = "In the CloudNativePG Cluster, set spec.postg
     number of standbys. Or set failoverQuorum: true there, which the operator cannot verify, and accept the limit \
     in spec.riskAcceptance.covers";
 
-/// Returns the limit `FailoverMayForget` if a standby could be promoted without the last commits.
+/// Returns the limit `FailoverMayForget` if a connected standby could be promoted without the last commits.
 pub(crate) async fn limit(session: &Session) -> Result<Option<Finding>, StoreError> {
     let sql = include_str!("../queries/replication_clients.sql");
     let rows = session.prepared(sql, &[]).await?;
@@ -43,10 +43,8 @@ pub(crate) async fn limit(session: &Session) -> Result<Option<Finding>, StoreErr
         .prepared_one(include_str!("../queries/replication_settings.sql"), &[])
         .await?;
     let names: &str = settings.get("names");
-    let inactive_slots: Vec<&str> = settings.get("inactive_slots");
 
-    let risk = lagging_standby(names, &receivers)
-        .or_else(|| disconnected_standby(names, &receivers, &inactive_slots));
+    let risk = lagging_standby(names, &receivers);
 
     let remedy = settings
         .get::<_, bool>("is_cloudnativepg")
@@ -67,28 +65,6 @@ fn lagging_standby(names: &str, receivers: &[ReplicationClient]) -> Option<Strin
             "standby {:?} {reason}, so it may lack the last commits when it is promoted",
             receiver.name
         ))
-    })
-}
-
-/// Describes the first standby that has left its slot, unless no commit can complete without all such standbys.
-fn disconnected_standby(
-    names: &str,
-    receivers: &[ReplicationClient],
-    inactive_slots: &[&str],
-) -> Option<String> {
-    let slot = inactive_slots.first()?;
-
-    let needed = quorum_size(names).unwrap_or_else(|| usize::from(!names.trim().is_empty()));
-    let confirming = receivers
-        .iter()
-        .filter(|receiver| receiver.sync.as_deref() != Some("async"))
-        .count();
-
-    (needed < confirming + inactive_slots.len()).then(|| {
-        format!(
-            "the standby of replication slot {slot:?} is disconnected, so it may lack the last commits when it is \
-             promoted (drop the slot if the standby is gone for good)"
-        )
     })
 }
 
@@ -123,7 +99,7 @@ fn risk(
     }
 }
 
-/// The number in `ANY n (name, …)` or `FIRST n (name, …)`.
+/// The number in `ANY n (name, …)`.
 fn quorum_size(names: &str) -> Option<usize> {
     let (method, _) = names.split_once('(')?;
     method.split_whitespace().next_back()?.parse().ok()
@@ -187,24 +163,6 @@ mod tests {
         ] {
             let finding = lagging_standby(names, &receivers).unwrap_or_default();
             assert!(finding.contains(expected), "{names}: {finding}");
-        }
-    }
-
-    #[test]
-    fn a_disconnected_standby_is_reported_unless_commits_wait_for_it() {
-        for (names, receivers, slots, is_reported) in [
-            ("", vec![], &[][..], false),
-            ("", vec![], &["a"], true),
-            ("a", vec![], &["a"], false),
-            ("a", vec![tool("debezium", "async")], &["a"], false),
-            ("a, b", vec![], &["a", "b"], true),
-            ("a, b", vec![standby("b", "sync")], &["a"], true),
-            ("ANY 1 (a, b)", vec![standby("b", "quorum")], &["a"], true),
-            ("ANY 2 (a, b)", vec![standby("b", "quorum")], &["a"], false),
-            ("FIRST 2 (a, b)", vec![], &["a", "b"], false),
-        ] {
-            let finding = disconnected_standby(names, &receivers, slots);
-            assert_eq!(finding.is_some(), is_reported, "{names}: {slots:?}");
         }
     }
 

@@ -194,45 +194,6 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
     );
 }
 
-#[tokio::test]
-async fn a_standby_that_has_left_its_slot_is_a_limit_until_the_slot_is_dropped() {
-    let server = Server::start("slots", &["wal_level=logical"]);
-    let db = Db::on(&server).await;
-    let boundary = db.boundary(GuardMode::Enforce);
-    let limits = async || examine_external(&boundary, 0).await.limits();
-
-    for sql in [
-        "select pg_create_physical_replication_slot('second')",
-        "select pg_create_logical_replication_slot('consumer', 'test_decoding')",
-    ] {
-        text(&db.admin, sql).await;
-    }
-    assert_eq!(limits().await, [], "no standby has used these slots");
-
-    let ready = server.command(&format!("standby {}", server.dir.join("standby").display()));
-    let port = ready.strip_prefix("ready ").unwrap();
-    let standby = connect(&db.url("postgres").replace(&db.port.to_string(), port)).await;
-    for (setting, is_active) in [
-        ("primary_slot_name = 'second'", "t"),
-        ("primary_conninfo = ''", "f"),
-    ] {
-        text(&standby, &format!("alter system set {setting}")).await;
-        text(&standby, "select pg_reload_conf()").await;
-        let sql = "select active from pg_replication_slots where slot_name = 'second' and restart_lsn is not null";
-        until(&db.admin, sql, is_active).await;
-    }
-    until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
-
-    let found = limits().await;
-    assert!(
-        found.len() == 1 && found[0].message.contains("slot \"second\" is disconnected"),
-        "{found:?}"
-    );
-
-    text(&db.admin, "select pg_drop_replication_slot('second')").await;
-    assert_eq!(limits().await, []);
-}
-
 /// Logical replication applies the initial copy, later rows and a TRUNCATE to a guarded table. The boundary
 /// reports the bypass.
 #[tokio::test]
