@@ -122,7 +122,7 @@ fn hidden_directories_are_read_unless_git_ignores_them() {
     .audit(&[]);
     assert_eq!(
         report.problems(),
-        ["warning critical-lock-without-boundary default ledger"]
+        ["error critical-lock-without-boundary default ledger"]
     );
     assert!(
         report.unread().starts_with(".old it is hidden"),

@@ -43,7 +43,7 @@ fn overlays_are_built_and_findings_point_to_the_base() {
     ]);
     let report = project.audit(&[]);
     assert_eq!(report.unread(), "");
-    // The error exists only after rendering, so it does not fail a pipeline that passed before.
+    // The error exists only after rendering.
     assert_eq!(
         (
             report.code,
@@ -53,21 +53,19 @@ fn overlays_are_built_and_findings_point_to_the_base() {
             )
         ),
         (
-            0,
+            1,
             [
+                "error eu-cache base/all.yaml 1",
                 "info clock base/all.yaml 9",
-                "warning eu-cache base/all.yaml 1",
                 "warning eu-clock base/all.yaml 9"
             ]
             .map(String::from)
             .to_vec()
         )
     );
-    project.write(
-        ".fencedlock.yaml",
-        "severities: {critical-lock-without-boundary: error}",
-    );
-    assert_eq!(project.audit(&[]).code, 1);
+
+    project.run(&["--write-baseline", "known.json"]);
+    assert_eq!(project.audit(&["--baseline", "known.json"]).code, 0);
 }
 
 #[test]

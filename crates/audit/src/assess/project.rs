@@ -1,20 +1,16 @@
 //! Evaluates the environments of a project separately, and merges the results.
 //!
 //! Rendering changes namespaces and produces objects that are not in the files. The manifests as written are
-//! therefore evaluated too: a baseline entry for them also matches the rendered object, and an error that
-//! appears only after rendering is reported as a warning.
+//! therefore evaluated too: a baseline entry for them also matches the rendered object.
 //!
 //! Start with [`Project::evaluate`].
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
-use fencedlock_catalog::findings::{
-    Severity,
-    object::{LocatedFinding, ObjectId, SourceLocation},
-};
+use fencedlock_catalog::findings::object::{LocatedFinding, ObjectId, SourceLocation};
 use fencedlock_core::api::Coverage;
 use fencedlock_source::SourceLocks;
 use k8s_openapi::jiff::Timestamp;
@@ -113,17 +109,6 @@ impl Project {
             .iter()
             .map(|found| (found, origins.of(&found.object, &found.place)));
         result.environments.record_origins(objects, &written);
-
-        let written_errors: BTreeSet<_> = written.iter().collect();
-        for found in result
-            .findings
-            .iter_mut()
-            .filter(|found| found.finding.severity == Severity::Error)
-        {
-            if is_rendered && !written_errors.contains(&as_written(found)) {
-                found.finding.severity = Severity::Warning;
-            }
-        }
 
         let unused = unused_suppressions::find(&self.suppressions, &result.findings);
         result.findings.extend(unused);
