@@ -28,7 +28,7 @@ grant ledger_owner, ledger_app, pg_signal_backend, pg_read_all_stats to fencedlo
 def url(role: str, ports: list[int]) -> str:
     """Leads to whichever server is the primary."""
     hosts = ",".join(f"127.0.0.1:{number}" for number in ports)
-    return f"postgresql://{role}@{hosts}/postgres?target_session_attrs=read-write"
+    return f"postgresql://{role}@{hosts}/postgres?target_session_attrs=read-write&sslmode=disable"
 
 
 class Database:
