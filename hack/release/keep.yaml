@@ -29,7 +29,8 @@ spec:
   - expression: "false"
     message: >-
       kept, so that uninstalling loses no lock and no epoch. kubectl delete -f install.yaml removes this policy last, so a second run
-      deletes them too
+      deletes them too. Without that file, first run: kubectl delete validatingadmissionpolicy,validatingadmissionpolicybinding
+      fencedlock-keep
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

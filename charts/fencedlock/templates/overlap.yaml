@@ -25,7 +25,7 @@ Refuses to serve a namespace that another operator serves, because the two would
 {{- $overlaps = or $overlaps (has . (splitList "," $namespaces)) }}
 {{- end }}
 {{- if $overlaps }}
-{{- fail (printf "namespaces: the operator in Deployment %s already serves %s: list each namespace in only one release, or scale that Deployment to 0 first" $name ($namespaces | default "all namespaces")) }}
+{{- fail (printf "namespaces: the operator in Deployment %s already serves %s: list each namespace in only one release, or scale that Deployment to 0 first, and later uninstall it with --no-hooks" $name ($namespaces | default "all namespaces")) }}
 {{- end }}
 {{- end }}
 {{- end }}
