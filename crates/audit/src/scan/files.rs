@@ -134,13 +134,9 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<Project, Scan
     })
 }
 
-/// Traverses the paths, and extracts the contents of each file as it is written.
-pub(super) fn gather(
-    paths: &[String],
-    options: &ReadOptions<'_>,
-    namespace: &Arc<str>,
-) -> Result<Gathered, ScanError> {
-    let selection = Selection {
+/// The files that an audit reads.
+pub(super) fn selection<'a>(options: &ReadOptions<'a>) -> Selection<'a> {
+    Selection {
         exclude: options.exclude,
         other_files: if options.patterns.is_some() {
             other_files::is_template_or_source
@@ -148,17 +144,29 @@ pub(super) fn gather(
             other_files::is_template
         },
         hidden_directories: true,
-    };
+    }
+}
 
+/// Traverses the paths, and extracts the contents of each file as it is written.
+pub(super) fn gather(
+    paths: &[String],
+    options: &ReadOptions<'_>,
+    namespace: &Arc<str>,
+) -> Result<Gathered, ScanError> {
     let process = |chunk: Chunk| {
         let extracted = extract(&chunk, options.patterns, namespace);
         (chunk.file, chunk.origin, extracted)
     };
 
     let mut gathered = Gathered::default();
-    manifests::read(paths, selection, process, |(name, origin, extracted)| {
-        gathered.add(name, origin, extracted);
-    })?;
+    manifests::read(
+        paths,
+        selection(options),
+        process,
+        |(name, origin, extracted)| {
+            gathered.add(name, origin, extracted);
+        },
+    )?;
 
     Ok(gathered)
 }

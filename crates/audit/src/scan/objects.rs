@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     assess::read::AuditItem,
-    manifests::{self, Chunk, ChunkContent, Selection},
+    manifests::{self, Chunk, ChunkContent},
 };
 
 /// The output of a chart with one set of values, or of a kustomization.
@@ -69,11 +69,7 @@ fn has_chart_or_kustomization(
     paths: &[String],
     options: &ReadOptions<'_>,
 ) -> Result<bool, ScanError> {
-    let selection = Selection {
-        exclude: options.exclude,
-        other_files: |_, _| false,
-        hidden_directories: true,
-    };
+    let selection = files::selection(options);
     let needs_rendering = |chunk: Chunk| {
         matches!(
             chunk.content,
