@@ -86,6 +86,18 @@ impl Relay {
         self.held.recv().await
     }
 
+    /// Like [`Self::next_held`], for a worker that has exited. Its last message may not have been read yet.
+    pub(crate) async fn last_held(&mut self, limit: Duration) -> Option<HeldMessage> {
+        let mut changes = self.shared.traffic.subscribe();
+        let closed = async { drop(changes.wait_for(Traffic::is_closed).await) };
+
+        tokio::select! {
+            biased;
+            message = self.held.recv() => message,
+            _ = tokio::time::timeout(limit, closed) => None,
+        }
+    }
+
     /// Delivers the messages that the drill has not taken, and all later ones.
     pub(crate) fn stop_holding(&mut self) {
         self.held.close();
@@ -240,4 +252,35 @@ async fn forward_answers(
 
     shared.record(|traffic| traffic.close(connection, Instant::now()));
     drop(worker.shutdown().await);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    const LIMIT: Duration = Duration::from_mins(1);
+
+    #[tokio::test]
+    async fn a_message_just_before_the_exit_is_still_held() {
+        for (last_message, expected) in [("goodbye", Some(1)), ("", None)] {
+            let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+            let mut relay = Relay::new(Aim::Numbers([1].into()), false);
+            let port = relay
+                .listen(0, &[server.local_addr().unwrap()])
+                .await
+                .unwrap();
+            let mut worker = std::net::TcpStream::connect((Ipv4Addr::LOCALHOST, port)).unwrap();
+            let (mut session, _) = server.accept().await.unwrap();
+            tokio::spawn(async move { session.read_to_end(&mut Vec::new()).await });
+
+            // The relay gets no turn between these steps.
+            worker.write_all(last_message.as_bytes()).unwrap();
+            drop(worker);
+            let held = relay.last_held(LIMIT).await;
+
+            assert_eq!(held.map(|message| message.number), expected);
+        }
+    }
 }

@@ -207,7 +207,11 @@ impl<'a> WorkerCopy<'a> {
                     return Ok(Step::Held(message));
                 }
                 exit = self.process.exit_within(POLL_INTERVAL) => if exit?.is_some() {
-                    return Ok(Step::Done);
+                    let Some(message) = self.relay.last_held(POLL_INTERVAL).await else {
+                        return Ok(Step::Done);
+                    };
+                    self.send(Signal::STOP);
+                    return Ok(Step::Held(message));
                 },
             }
 
