@@ -41,7 +41,7 @@ endif
 TEST_GROUPS := main code stores mysql cluster libraries upgrades faults pods release
 GROUP_main := build-tests+tools,test-scripts,test-alerts test-postgres+test-redis,test-helm test-mysql+test-fast test-cluster \
   test-pods,test-differential+test-demo test-drill test-campaign
-GROUP_code := test-clients.core,lint.others+lint.rust,lint.rustdoc
+GROUP_code := test-clients.core+lint.rust,lint.others
 GROUP_stores := test-postgres.extended+test-mysql.extended,test-redis.extended,test-redis.all test-postgres.tools test-postgres.all test-drill.all
 GROUP_mysql := test-mysql.all
 GROUP_cluster := test-cluster.extended test-cluster.controllers+test-gitops test-cluster.oldest test-cluster.newest
@@ -49,7 +49,7 @@ GROUP_libraries := test-clients.all+test-clients.mysql
 GROUP_upgrades := test-clients.released+test-compat test-campaign.upgrade
 GROUP_faults := test-campaign.all test-campaign.detection test-campaign.routine test-differential.all+test-differential.detection
 GROUP_pods := e2e
-GROUP_release := site test-features test-benches test-install test-static test-publish test-dist e2e.release
+GROUP_release := site lint.rustdoc test-features test-benches test-install test-static test-publish test-dist e2e.release
 
 ##@ Everyday commands
 

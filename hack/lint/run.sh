@@ -10,7 +10,9 @@ for name in "${@:?name a check}"; do
   case $name in
     rust)
       "$cargo" fmt --all --check
-      "$cargo" clippy --locked --workspace --all-targets -- --deny warnings
+      # If Clippy has compiled the tests, as in .ci/run, Cargo repeats its warnings and builds only the rest.
+      if [ "${RUSTC_WORKSPACE_WRAPPER:-}" = clippy-driver ]; then command=build; else command=clippy; fi
+      CARGO_BUILD_WARNINGS=deny "$cargo" "$command" --locked --workspace --all-targets
       ;;
     rustdoc)
       # With the workspace and an example, cargo selects the same dependency features as for clippy, and reuses that build.

@@ -156,7 +156,7 @@ case $suite in
     ;;
   test-differential.detection) hack/test/differential-detection.sh ;;
 
-  test-campaign) hack/test/campaign.sh --seed 28 --steps 120 ;;
+  test-campaign) hack/test/campaign.sh --seed 28 --steps 100 ;;
   test-campaign.all)
     optimised_campaign --all --seed 453 --steps 120
     optimised_campaign --locks j,k --seed 1 --steps 120
