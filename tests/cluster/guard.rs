@@ -7,7 +7,7 @@ use std::sync::{
 };
 
 use fencedlock_lab::{
-    admin,
+    admin, create,
     plane::ControlPlane,
     requests::{APPLY, JSON, JSON_PATCH, Reply, Requester, STRATEGIC},
 };
@@ -91,14 +91,18 @@ impl GuardedNamespace {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let namespace = format!("guarded-{}", COUNT.fetch_add(1, Ordering::Relaxed));
         let client = admin(&PLANE).await;
-        PLANE.kubectl(&["create", "namespace", &namespace], "");
+        create(
+            &client,
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}),
+        )
+        .await;
         let pod = |name: &str| {
             json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
                    "spec": {"serviceAccountName": "worker", "containers": [{"name": "c", "image": "x"}]}})
         };
         let subject =
             |name: &str| json!({"kind": "ServiceAccount", "name": name, "namespace": namespace});
-        let items = json!({"apiVersion": "v1", "kind": "List", "items": [
+        let items = json!([
             {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "worker"}},
             {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "root"}},
             {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "helm"}},
@@ -112,33 +116,20 @@ impl GuardedNamespace {
             {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web"}, "data": {"owner": "none"}},
             {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d"}, "spec": {
                 "selector": {"matchLabels": {"app": "d"}}, "template": {"metadata": {"labels": {"app": "d"}},
-                "spec": {"containers": [{"name": "c", "image": "x"}]}}}}]});
-        PLANE.kubectl(&["apply", "-n", &namespace, "-f", "-"], &items.to_string());
-        PLANE.kubectl(
-            &[
-                "create",
-                "clusterrolebinding",
-                &namespace,
-                "--clusterrole=cluster-admin",
-                &format!("--serviceaccount={namespace}:root"),
-            ],
-            "",
-        );
-        let uid = |pod: &str| {
-            PLANE.kubectl(
-                &[
-                    "get",
-                    "pod",
-                    pod,
-                    "-n",
-                    &namespace,
-                    "-o",
-                    "jsonpath={.metadata.uid}",
-                ],
-                "",
-            )
-        };
-        let uids = [uid("worker-a"), uid("worker-b")];
+                "spec": {"containers": [{"name": "c", "image": "x"}]}}}}]);
+        let mut uids = Vec::new();
+        for mut item in items.as_array().unwrap().clone() {
+            item["metadata"]["namespace"] = json!(namespace);
+            let is_pod = item["kind"] == "Pod";
+            let created = create(&client, item).await;
+            uids.extend(created.metadata.uid.filter(|_| is_pod));
+        }
+        let uids: [String; 2] = uids.try_into().unwrap();
+        let binding = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
+            "metadata": {"name": namespace}, "subjects": [subject("root")],
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"}});
+        create(&client, binding).await;
+
         let requester_for = async |account: &str, pod: Option<(&str, &str)>| {
             Requester::account(&PLANE, &client, &namespace, account, pod).await
         };

@@ -37,6 +37,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{lease::LeaseClient, plane::ControlPlane};
 
+/// Reading the server's schemas would take most of kubectl's time. The chart's own tests validate it.
+const APPLY_FIXTURE: [&str; 5] = [
+    "apply",
+    "--validate=false",
+    "--openapi-patch=false",
+    "-f",
+    "-",
+];
+
 /// A test's namespace, with an admin client.
 pub struct Lab {
     pub plane: &'static ControlPlane,
@@ -124,6 +133,17 @@ pub async fn admin(plane: &ControlPlane) -> Client {
     Client::try_from(config).unwrap()
 }
 
+/// Creates an object of any kind, and returns it. Starting kubectl for that takes many times as long.
+pub async fn create(client: &Client, object: Value) -> DynamicObject {
+    let object: DynamicObject = serde_json::from_value(object).unwrap();
+    let resource = ApiResource::from_gvk(&object.types.as_ref().unwrap().try_into().unwrap());
+    let api: Api<DynamicObject> = match &object.metadata.namespace {
+        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
+        None => Api::all_with(client.clone(), &resource),
+    };
+    api.create(&PostParams::default(), &object).await.unwrap()
+}
+
 impl Lab {
     /// A fresh namespace on the shared control plane, with the chart's ServiceAccount and Role in it.
     pub async fn new() -> Self {
@@ -160,14 +180,8 @@ impl Lab {
         let manifests = MANIFESTS
             .replace(PLACEHOLDER, &self.namespace)
             .replace(&hash(PLACEHOLDER), &hash(&self.namespace));
-        for object in serde_saphyr::from_multiple::<DynamicObject>(&manifests).unwrap() {
-            let resource =
-                ApiResource::from_gvk(&object.types.as_ref().unwrap().try_into().unwrap());
-            let api: Api<DynamicObject> = match &object.metadata.namespace {
-                Some(namespace) => Api::namespaced_with(self.admin.clone(), namespace, &resource),
-                None => Api::all_with(self.admin.clone(), &resource),
-            };
-            api.create(&PostParams::default(), &object).await.unwrap();
+        for object in serde_saphyr::from_multiple::<Value>(&manifests).unwrap() {
+            create(&self.admin, object).await;
         }
     }
 
@@ -182,17 +196,15 @@ impl Lab {
     /// Applies some of the chart's templates, as a release of this name.
     pub fn apply_templates(&self, release: &str, templates: &[&str], extra_args: &[&str]) {
         self.plane.kubectl(
-            &["apply", "-f", "-"],
+            &APPLY_FIXTURE,
             &render(release, &self.namespace, templates, extra_args),
         );
     }
 
     /// Installs the chart's ServiceAccount and roles, for the given namespaces.
     pub fn install_chart(&self, namespaces: &[&str]) {
-        self.plane.kubectl(
-            &["apply", "-f", "-"],
-            &render_account(&self.namespace, namespaces),
-        );
+        self.plane
+            .kubectl(&APPLY_FIXTURE, &render_account(&self.namespace, namespaces));
     }
 
     /// The user name of the operator of this lab.

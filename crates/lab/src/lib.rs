@@ -22,5 +22,5 @@ pub mod requests;
 pub mod service_account;
 
 pub use lab::{
-    Lab, RunningOperator, admin, condition, condition_of, epoch, has_condition, is_active,
+    Lab, RunningOperator, admin, condition, condition_of, create, epoch, has_condition, is_active,
 };

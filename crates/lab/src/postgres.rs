@@ -8,7 +8,7 @@ use kube::{
 };
 use serde_json::json;
 
-use crate::lab::Lab;
+use crate::lab::{Lab, create};
 
 impl Lab {
     /// Creates a Secret with the operator's database URL, and lets the operator read it.
@@ -32,7 +32,7 @@ impl Lab {
             "metadata": {"name": "fencedlock-secrets", "namespace": self.namespace},
             "rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}],
         });
-        self.plane.kubectl(&["apply", "-f", "-"], &role.to_string());
+        create(&self.admin, role).await;
         let binding = json!({
             "metadata": {"name": "fencedlock-secrets"},
             "roleRef": {

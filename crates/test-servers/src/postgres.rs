@@ -36,12 +36,13 @@ impl Server {
     /// The server that tests share.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Server> = OnceLock::new();
-        SHARED.get_or_init(|| {
-            Self::start(
-                "shared",
-                &["max_connections=200", "max_prepared_transactions=4"],
-            )
-        })
+        // Autovacuum would visit the database of every finished test once a minute.
+        const SETTINGS: [&str; 3] = [
+            "max_connections=200",
+            "max_prepared_transactions=4",
+            "autovacuum=off",
+        ];
+        SHARED.get_or_init(|| Self::start("shared", &SETTINGS))
     }
 
     /// Starts a dedicated server.

@@ -63,7 +63,7 @@ initialize() { # initialize [OPTION…]
     die "initdb failed: $(tail -3 "$dir/initdb.log")"
 }
 initialize
-as openssl req -new -x509 -days 3650 -nodes -subj /CN=localhost -addext subjectAltName=DNS:localhost -keyout "$data/server.key" -out "$data/server.crt" > /dev/null 2>&1 || true
+as openssl req -new -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -days 3650 -nodes -subj /CN=localhost -addext subjectAltName=DNS:localhost -keyout "$data/server.key" -out "$data/server.crt" > /dev/null 2>&1 || true
 chmod 600 "$data/server.key" 2> /dev/null || true
 if [ -e "$data/server.crt" ]; then
   as sh -c "echo ssl=on >> '$data/postgresql.conf'"

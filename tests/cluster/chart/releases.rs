@@ -68,39 +68,6 @@ async fn an_account_is_enrolled_and_removed_without_touching_the_others() {
     assert!(refused.contains("is listed twice"), "{refused}");
 }
 
-#[tokio::test]
-async fn a_release_cannot_begin_to_serve_the_namespace_of_another() {
-    let lab = Lab::on(ControlPlane::start("overlap").for_this_test()).await;
-    let served = &lab.namespace;
-    let first = install(&lab, &[]);
-    let second = |namespaces: &str| {
-        let value = format!("--set-json=namespaces=[{namespaces}]");
-        let upgrade = ["upgrade", "--install", "second", CHART, FURTHER_RELEASE];
-        run_helm(&lab, &[&upgrade[..], &[&value]].concat())
-    };
-    let scale_first = |replicas: &str| {
-        let (is_scaled, message) = kubectl(&lab, &["scale", "deployment", &first, replicas]);
-        assert!(is_scaled, "{message}");
-    };
-    let both = format!(r#""default", "{served}""#);
-
-    second(r#""default""#).unwrap();
-    for namespaces in [&*both, ""] {
-        let refused = second(namespaces).unwrap_err();
-        assert!(
-            refused.contains(&format!("{first} already serves {served}")),
-            "{refused}"
-        );
-    }
-
-    scale_first("--replicas=0");
-    second(&both).unwrap();
-
-    // An overlap that exists does not prevent an upgrade.
-    scale_first("--replicas=2");
-    second(&both).unwrap();
-}
-
 /// Runs `helm uninstall`, and in place of Kubernetes' controllers the hook's Job. `pod` returns whether it succeeds.
 async fn uninstall(
     lab: &Lab,
@@ -188,19 +155,6 @@ async fn helm_uninstall_withdraws_the_verdicts_without_an_operator_and_ends_with
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_hook_of_a_release_for_all_namespaces_succeeds_without_the_crds() {
-    let lab = Lab::on(ControlPlane::start("all-namespaces").for_this_test()).await;
-    run_helm(&lab, &["install", "everywhere", CHART, FURTHER_RELEASE]).unwrap();
-
-    uninstall(&lab, "everywhere", |pod| run_pod(&lab, pod))
-        .await
-        .unwrap();
-
-    let left = kubectl(&lab, &["get", "clusterroles,clusterrolebindings"]).1;
-    assert!(!left.contains("everywhere"), "{left}");
-}
-
 #[tokio::test]
 async fn deleting_the_release_manifest_keeps_the_locks_until_it_is_repeated() {
     let plane = ControlPlane::start("manifest").for_this_test();
@@ -247,4 +201,54 @@ async fn deleting_the_release_manifest_keeps_the_locks_until_it_is_repeated() {
     })
     .await;
     assert_eq!(kept.map(exists), [false; 6]);
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_release_cannot_begin_to_serve_the_namespace_of_another() {
+        let lab = Lab::on(ControlPlane::start("overlap").for_this_test()).await;
+        let served = &lab.namespace;
+        let first = install(&lab, &[]);
+        let second = |namespaces: &str| {
+            let value = format!("--set-json=namespaces=[{namespaces}]");
+            let upgrade = ["upgrade", "--install", "second", CHART, FURTHER_RELEASE];
+            run_helm(&lab, &[&upgrade[..], &[&value]].concat())
+        };
+        let scale_first = |replicas: &str| {
+            let (is_scaled, message) = kubectl(&lab, &["scale", "deployment", &first, replicas]);
+            assert!(is_scaled, "{message}");
+        };
+        let both = format!(r#""default", "{served}""#);
+
+        second(r#""default""#).unwrap();
+        for namespaces in [&*both, ""] {
+            let refused = second(namespaces).unwrap_err();
+            assert!(
+                refused.contains(&format!("{first} already serves {served}")),
+                "{refused}"
+            );
+        }
+
+        scale_first("--replicas=0");
+        second(&both).unwrap();
+
+        // An overlap that exists does not prevent an upgrade.
+        scale_first("--replicas=2");
+        second(&both).unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_hook_of_a_release_for_all_namespaces_succeeds_without_the_crds() {
+        let lab = Lab::on(ControlPlane::start("all-namespaces").for_this_test()).await;
+        run_helm(&lab, &["install", "everywhere", CHART, FURTHER_RELEASE]).unwrap();
+
+        uninstall(&lab, "everywhere", |pod| run_pod(&lab, pod))
+            .await
+            .unwrap();
+
+        let left = kubectl(&lab, &["get", "clusterroles,clusterrolebindings"]).1;
+        assert!(!left.contains("everywhere"), "{left}");
+    }
 }
