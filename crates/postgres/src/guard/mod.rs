@@ -29,8 +29,6 @@ pub(crate) mod termination;
 mod transaction;
 
 pub(crate) use installed::{Declaration, Differences, FenceRecord, InstalledGuard, RefusedWriter};
-pub(crate) use reading::{
-    installed_hash, read, read_record, read_with_record, read_without_canary,
-};
+pub(crate) use reading::{installed_hash, read, read_record, read_without_canary};
 pub(crate) use tables::GuardedTable;
 pub(crate) use template::{Epochs, GuardTemplate};

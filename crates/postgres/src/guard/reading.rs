@@ -54,25 +54,10 @@ pub(crate) async fn read_without_canary(
     reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<InstalledGuard, StoreError> {
-    let (installed, record) = futures::try_join!(
-        read_with_record(reader, template, None),
-        read_record(reader, &template.names)
-    )?;
-    Ok(InstalledGuard {
-        record,
-        ..installed
-    })
-}
-
-/// Like [`read_without_canary`], for a caller that has just read the fence's row.
-pub(crate) async fn read_with_record(
-    reader: Reader<'_>,
-    template: &GuardTemplate,
-    record: Option<FenceRecord>,
-) -> Result<InstalledGuard, StoreError> {
-    let ((tables, missing), (bodies, hold_bodies)) = futures::try_join!(
+    let ((tables, missing), (bodies, hold_bodies), record) = futures::try_join!(
         tables::read(reader, template),
-        read_bodies(reader, template)
+        read_bodies(reader, template),
+        read_record(reader, &template.names)
     )?;
 
     let hash = bodies

@@ -93,9 +93,7 @@ impl Postgres {
             return Ok(Activation::Superseded(ahead));
         }
 
-        // The removal of `take` has changed the row.
-        let current = record.clone().filter(|record| !record.takes.are_enabled);
-        let guarded = self.ensure_guard(session, current).await;
+        let guarded = self.ensure_guard(session).await;
         if record.is_none() {
             guarded.clone()?;
         }
@@ -105,7 +103,7 @@ impl Postgres {
             // The installed guard differs from the declared one. The transaction that blocked the
             // installation may just have been terminated.
             Ok(Activation::Activated | Activation::Unchanged) if guarded.is_err() => {
-                self.ensure_guard(session, None).await?;
+                self.ensure_guard(session).await?;
                 // Wait again: the guard that was just installed must reach a synchronous standby too.
                 activate::ensure_replicated(session).await.and(outcome)
             }
@@ -200,23 +198,15 @@ impl Postgres {
     }
 
     /// Makes sure that the declared names carry the guard, and installs or repairs it otherwise. A table that
-    /// does not exist is skipped: the next owner may be the migration that creates it. `record` is the fence's row, if it
-    /// has just been read.
-    async fn ensure_guard(
-        &self,
-        session: &mut Session,
-        record: Option<guard::FenceRecord>,
-    ) -> Result<(), StoreError> {
+    /// does not exist is skipped: the next owner may be the migration that creates it.
+    async fn ensure_guard(&self, session: &mut Session) -> Result<(), StoreError> {
         let template = self.template(session, Epochs::Operator);
         if template.layout.lists_no_tables() {
             // Nothing would check the owner of a Lease.
             checked::require_keys(&template)?;
         }
 
-        let installed = match record {
-            Some(_) => guard::read_with_record(session.reader(), &template, record).await?,
-            None => guard::read_without_canary(session.reader(), &template).await?,
-        };
+        let installed = guard::read_without_canary(session.reader(), &template).await?;
         if self.mode == GuardMode::Observe && installed.record.is_some() && !installed.has_keys() {
             return Ok(());
         }
