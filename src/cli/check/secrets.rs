@@ -1,6 +1,10 @@
 //! Reads a boundary's Secrets from the manifests or with the caller's permissions, and asks whether the operator may.
 
-use std::{collections::BTreeMap, future, str::FromStr};
+use std::{
+    collections::{BTreeMap, HashMap},
+    future,
+    str::FromStr,
+};
 
 use fencedlock_core::api::{WriteBoundarySpec, subject::Subject};
 use fencedlock_operator::preflight;
@@ -60,20 +64,37 @@ impl Address {
 /// The Secrets of one namespace, as they would be once the manifests are applied.
 pub(super) struct Secrets<'a> {
     pub(super) client: &'a Client,
-    pub(super) manifests: &'a [Manifest],
+    /// By kind, because they are searched for each boundary.
+    manifests: HashMap<&'a str, Vec<&'a Manifest>>,
     pub(super) namespace: &'a str,
 }
 
-impl Secrets<'_> {
+impl<'a> Secrets<'a> {
+    pub(super) fn new(client: &'a Client, all: &'a [Manifest], namespace: &'a str) -> Self {
+        let mut manifests = HashMap::<_, Vec<_>>::new();
+        for manifest in all {
+            manifests.entry(manifest.kind()).or_default().push(manifest);
+        }
+
+        Self {
+            client,
+            manifests,
+            namespace,
+        }
+    }
+
+    /// Whether the manifests have an object of this kind in any namespace.
+    pub(super) fn has_kind(&self, kind: &str) -> bool {
+        self.manifests.contains_key(kind)
+    }
+
     /// The manifests of a kind that are in this namespace, or are cluster-scoped.
     fn declared(&self, kind: &'static str) -> impl Iterator<Item = &Manifest> {
         let is_visible = move |manifest: &&Manifest| {
             kind.starts_with("Cluster") || manifest.namespace() == self.namespace
         };
-        self.manifests
-            .iter()
-            .filter(move |manifest| manifest.kind() == kind)
-            .filter(is_visible)
+        let of_kind = self.manifests.get(kind).into_iter().flatten();
+        of_kind.copied().filter(is_visible)
     }
 
     /// Reads a Secret from the manifests, or else from the cluster.
@@ -311,11 +332,7 @@ mod tests {
                 object,
                 place: String::new(),
             });
-            let secrets = Secrets {
-                client: &client,
-                manifests: &manifests,
-                namespace: "n",
-            };
+            let secrets = Secrets::new(&client, &manifests, "n");
             assert_eq!(
                 secrets
                     .are_readable_by(("home", "operator"), "db")

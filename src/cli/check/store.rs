@@ -198,11 +198,7 @@ impl Stores<'_> {
             operator: &operator,
             includes_neighbours: false,
             pod_namespace: pod_namespace.unwrap_or(self.secrets.namespace),
-            has_new_crds: self
-                .secrets
-                .manifests
-                .iter()
-                .any(|manifest| manifest.kind() == "CustomResourceDefinition"),
+            has_new_crds: self.secrets.has_kind("CustomResourceDefinition"),
         };
 
         let backend = self.cluster.backend(boundary, lock);

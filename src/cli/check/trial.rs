@@ -39,15 +39,6 @@ use crate::cli::{
 const MAX_PASSES: usize = 6;
 /// The namespace and the ServiceAccount of the chart's default installation.
 const DEFAULT_OPERATOR: &str = "fencedlock";
-/// The kinds of the manifests that [`Stores`] reads.
-const KINDS_FOR_STORES: [&str; 6] = [
-    "Secret",
-    "Role",
-    "RoleBinding",
-    "ClusterRole",
-    "ClusterRoleBinding",
-    "CustomResourceDefinition",
-];
 
 /// The kind and name of a lock or a boundary.
 type Key = (&'static str, String);
@@ -174,15 +165,8 @@ impl Trial<'_> {
     ) -> (Pass, BTreeMap<Key, Value>) {
         let operator = self.operator_account(namespace).await;
 
-        // These are searched for each boundary, so the many other manifests are left out.
-        let is_read = |manifest: &&Manifest| KINDS_FOR_STORES.contains(&manifest.kind());
-        let manifests: Vec<_> = self.manifests.iter().filter(is_read).cloned().collect();
         let mut stores = Stores {
-            secrets: Secrets {
-                client: self.client,
-                manifests: &manifests,
-                namespace,
-            },
+            secrets: Secrets::new(self.client, self.manifests, namespace),
             address: self.address,
             operator: match &operator {
                 Ok(Some((home, account))) => (home.as_str(), account.as_str()),
