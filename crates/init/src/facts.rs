@@ -311,23 +311,51 @@ fn scales_out(scaler: &Value, workload: &ObjectId, namespace: &Arc<str>) -> bool
         && spec["maxReplicaCount"] != 1
 }
 
+/// Whether a pod is one of the workload's.
+pub(super) fn selects(workload: &Value, pod: &Value) -> bool {
+    selector(workload).next().is_some()
+        && selector(workload).all(|(key, value)| pod["metadata"]["labels"][key] == value)
+}
+
 /// The namespace and name of each Lease whose owner is one of the workload's pods.
 fn held_leases(workload: &Value, values: &[Value]) -> Vec<(String, String)> {
-    let is_own = |pod: &&Value| {
-        selector(workload).next().is_some()
-            && selector(workload).all(|(key, value)| pod["metadata"]["labels"][key] == value)
-    };
+    // The name of another workload's pod may begin with that of one of these.
     let pods: Vec<_> = of_kind(values, "Pod")
-        .filter(is_own)
-        .filter_map(|pod| pod["metadata"]["name"].as_str())
+        .filter_map(|pod| Some((pod["metadata"]["name"].as_str()?, pod)))
         .collect();
 
     let held = |lease: &Value| {
         Holder::new(lease["spec"]["holderIdentity"].as_str()?)
             .ok()?
-            .resolve_pod(&pods, |name| name)?;
+            .resolve_pod(&pods, |(name, _)| name)
+            .filter(|(_, pod)| selects(workload, pod))?;
         let field = |name: &str| Some(lease["metadata"][name].as_str()?.to_owned());
         field("namespace").zip(field("name"))
     };
     of_kind(values, "Lease").filter_map(held).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_lease_belongs_to_the_pod_with_the_longest_matching_name() {
+        let workload = json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}});
+        let pod = |name: &str, app: &str| json!({"kind": "Pod", "metadata": {"name": name, "labels": {"app": app}}});
+        let lease = |name: &str, holder: &str| json!({"kind": "Lease", "metadata": {"name": name, "namespace": "n"}, "spec": {"holderIdentity": holder}});
+        let values = [
+            pod("db-0", "db"),
+            pod("db-0-backup", "backup"),
+            lease("own", "db-0-external-controller"),
+            lease("other", "db-0-backup_1"),
+        ];
+
+        assert_eq!(
+            held_leases(&workload, &values),
+            [("n".to_owned(), "own".to_owned())]
+        );
+    }
 }

@@ -16,13 +16,13 @@ use kube::{
     Api, Client,
     api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     choices::{KINDS, NamespacedName, WorkloadRef},
     declaration::{BOUNDARY, Document, LOCK, Origin},
     error::InitError,
-    facts::{Objects, WorkloadFacts, selector},
+    facts::{Objects, WorkloadFacts, selector, selects},
     source::SourceLock,
 };
 
@@ -194,18 +194,20 @@ pub async fn from_cluster(
     })?;
 
     let found = with_type(found, workload.api_version, workload.kind);
-    let pod_labels: Vec<_> = selector(&found)
-        .map(|(key, value)| format!("{key}={value}"))
-        .collect();
-    let pod_labels = pod_labels.join(",");
-
-    let lists = related_lists(namespace, &pod_labels, operator);
+    let has_selector = selector(&found).next().is_some();
+    let lists = related_lists(namespace, has_selector, operator);
 
     let mut objects = list(client, lists).await;
     // The workload appears again in the list of its kind.
     objects
         .values
         .retain(|value| value["metadata"]["uid"] != found["metadata"]["uid"]);
+    // Only the names of other pods matter. Otherwise a finished one would count as a user of its ServiceAccount.
+    for value in &mut objects.values {
+        if value["kind"] == "Pod" && !selects(&found, value) {
+            *value = json!({"kind": "Pod", "metadata": {"name": value["metadata"]["name"]}});
+        }
+    }
     objects.values.insert(0, found);
     Ok(objects)
 }
@@ -274,10 +276,9 @@ async fn list(client: &Client, lists: Vec<List<'_>>) -> Objects {
 }
 
 /// The lists that describe a workload's surroundings.
-/// `pod_labels` selects the workload's pods, and is empty if it has no selector.
 fn related_lists<'a>(
     namespace: &'a str,
-    pod_labels: &'a str,
+    has_selector: bool,
     operator: &'a NamespacedName,
 ) -> Vec<List<'a>> {
     let mut lists: Vec<_> = KINDS
@@ -295,9 +296,9 @@ fn related_lists<'a>(
 
     // Controllers usually elect in one of these namespaces.
     let mut lease_namespaces = vec![namespace];
-    if !pod_labels.is_empty() {
+    if has_selector {
         lease_namespaces.extend((namespace != "kube-system").then_some("kube-system"));
-        lists.push((namespace, "v1", "Pod", pod_labels));
+        lists.push((namespace, "v1", "Pod", ""));
         lists.push((
             operator.operator_namespace(),
             "rbac.authorization.k8s.io/v1",
