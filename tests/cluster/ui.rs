@@ -398,7 +398,7 @@ mod extended {
         }
     }
 
-    /// The browser opens the printed URL. During a cluster outage, the page keeps its data, marks it stale, and
+    /// The browser is led to the printed URL. During a cluster outage, the page keeps its data, marks it stale, and
     /// later catches up. Multi-threaded, so that the proxy runs while the test blocks.
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn page_is_marked_stale_until_the_cluster_is_back() {
@@ -438,10 +438,10 @@ mod extended {
             dir.join("opened").exists()
         })
         .await;
-        assert_eq!(
-            std::fs::read_to_string(dir.join("opened")).unwrap().trim(),
-            address
-        );
+        let launch_url = std::fs::read_to_string(dir.join("opened")).unwrap();
+        assert!(!launch_url.contains("key="), "{launch_url}");
+        let (head, _) = page(launch_url.trim(), "").await;
+        assert!(head.contains(&format!("location: {address}")), "{head}");
         let (head, _) = page(&address, "").await;
         let cookie = head
             .lines()

@@ -72,7 +72,8 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     )?;
 
     if !args.no_browser {
-        browser::open(&url);
+        // On failure, the user can still open the printed URL.
+        drop(browser::open(&authenticator));
     }
 
     let server = UiServer::new(authenticator, Arc::clone(&cache), report_login);

@@ -2,7 +2,8 @@
 //! users and other websites open in that browser.
 //!
 //! The printed URL contains a single-use key. A browser exchanges it for a session cookie, and the key is
-//! then rotated. Start with [`Authenticator::authenticate`].
+//! then rotated. Other users can read a browser's arguments, so these get a *launch URL* instead, which
+//! leads only this user's connections to the key. Start with [`Authenticator::authenticate`].
 
 use fencedlock_client::random::{RandomError, random_bytes};
 use fencedlock_core::util::digest::{hex, sha256};
@@ -22,6 +23,8 @@ pub(super) enum AuthOutcome {
     AlreadyLoggedIn,
     /// The key is valid: set this session cookie, and redirect to remove the key.
     LoggedIn(String),
+    /// This user's browser has requested the launch URL: redirect to the login URL.
+    Launched,
     /// The request is not authenticated: respond with login instructions.
     Unauthorized,
     /// The `Host` header is not this server's, so the request may come from another site.
@@ -40,6 +43,8 @@ pub struct Authenticator {
     key: Mutex<String>,
     /// The value of the session cookie.
     session_token: String,
+    /// The path of the launch URL, until it was used.
+    launch_path: Mutex<Option<String>>,
 }
 
 fn generate_secret() -> Result<String, RandomError> {
@@ -59,7 +64,16 @@ impl Authenticator {
             path_prefix,
             key: Mutex::new(generate_secret()?),
             session_token: generate_secret()?,
+            launch_path: Mutex::default(),
         })
+    }
+
+    /// Creates the single-use URL for a browser's arguments. It works only on Linux.
+    pub fn launch_url(&self) -> Result<String, RandomError> {
+        let path = format!("/{}", generate_secret()?);
+        let url = format!("http://127.0.0.1:{}{path}", self.port);
+        *self.launch_path.lock() = Some(path);
+        Ok(url)
     }
 
     /// The login URL for the next browser.
@@ -77,8 +91,12 @@ impl Authenticator {
         path.strip_prefix(&self.path_prefix)
     }
 
-    /// Checks a request's host, method, path and credentials.
-    pub(super) fn authenticate(&self, request: &Parts) -> AuthOutcome {
+    /// Checks a request's host, method, path and credentials. `is_own_user` gets the server's port.
+    pub(super) fn authenticate(
+        &self,
+        request: &Parts,
+        is_own_user: impl FnOnce(u16) -> bool,
+    ) -> AuthOutcome {
         let host = request
             .headers
             .get(HOST)
@@ -95,8 +113,14 @@ impl Authenticator {
             return AuthOutcome::MethodNotAllowed;
         }
 
-        if self.relative_path(request.uri.path()).is_none() {
-            return AuthOutcome::Unauthorized;
+        let path = request.uri.path();
+        if self.relative_path(path).is_none() {
+            let is_launch =
+                |launch: &mut String| secrets_match(path, launch) && is_own_user(self.port);
+            return match self.launch_path.lock().take_if(is_launch) {
+                Some(_) => AuthOutcome::Launched,
+                None => AuthOutcome::Unauthorized,
+            };
         }
 
         let key = request
@@ -141,5 +165,28 @@ impl Authenticator {
             *key = next;
         }
         is_match
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_launch_url_works_once_and_another_user_cannot_use_it_up() {
+        let authenticator = Authenticator::new(4711).unwrap();
+        let url = authenticator.launch_url().unwrap();
+        let request = |url: &str, is_own_user: bool| {
+            let request = http::Request::get(url).header(HOST, "127.0.0.1:4711");
+            let (parts, ()) = request.body(()).unwrap().into_parts();
+            authenticator.authenticate(&parts, |_| is_own_user)
+        };
+
+        assert_eq!(request(&url, false), AuthOutcome::Unauthorized);
+        // A tunnel makes its connections as this user.
+        assert_eq!(request("/", true), AuthOutcome::Unauthorized);
+
+        assert_eq!(request(&url, true), AuthOutcome::Launched);
+        assert_eq!(request(&url, true), AuthOutcome::Unauthorized);
     }
 }

@@ -1,10 +1,10 @@
 //! The UI's HTTP server: the page, its assets, and a stream of change events.
 
-use std::{convert::Infallible, io, sync::Arc};
+use std::{convert::Infallible, io, net::SocketAddr, sync::Arc};
 
 use axum::{
     Router,
-    extract::{Request, State},
+    extract::{ConnectInfo, Request, State},
     http::{
         StatusCode, Uri,
         header::{
@@ -24,6 +24,7 @@ use tokio::{net::TcpListener, sync::Mutex, task::spawn_blocking};
 use super::{
     auth::{AuthOutcome, Authenticator},
     cache::ClusterCache,
+    peer,
 };
 use crate::{
     assess::assessment::Assessment,
@@ -59,7 +60,10 @@ impl UiServer {
 
     /// Serves requests indefinitely.
     pub async fn serve(self, listener: TcpListener) -> io::Result<()> {
-        axum::serve(listener, self.router()).await
+        let service = self
+            .router()
+            .into_make_service_with_connect_info::<SocketAddr>();
+        axum::serve(listener, service).await
     }
 
     fn router(self) -> Router {
@@ -132,8 +136,15 @@ impl UiServer {
 /// Handles every request: authenticates it, routes it, and adds the security headers.
 async fn handle_request(State(server): State<Arc<UiServer>>, request: Request) -> Response {
     let (parts, _) = request.into_parts();
+    let client = parts.extensions.get::<ConnectInfo<SocketAddr>>();
+    let is_own_user = |port| client.is_some_and(|client| peer::is_own_user(client.0, port));
+
     let without_key = [(LOCATION, "./")];
-    let response = match server.authenticator.authenticate(&parts) {
+    let response = match server.authenticator.authenticate(&parts, is_own_user) {
+        AuthOutcome::Launched => {
+            let login = [(LOCATION, server.authenticator.login_url())];
+            (StatusCode::SEE_OTHER, login).into_response()
+        }
         AuthOutcome::Authenticated => server.route(&parts.uri).await,
         AuthOutcome::AlreadyLoggedIn => (StatusCode::SEE_OTHER, without_key).into_response(),
         AuthOutcome::LoggedIn(session_cookie) => {
