@@ -703,7 +703,7 @@ mod extended {
             .await
             .stop()
             .await;
-        kubectl(&lab, &["delete", "rolebinding", "fencedlock-secrets"]);
+        kubectl(&lab, &["delete", "role,rolebinding", "fencedlock-secrets"]);
         let operator = lab.operator_with_short_timers().await;
         lab.until("a", "Unproven", |status| {
             status.verdict == Some(Verdict::Unproven)
@@ -927,6 +927,33 @@ mod extended {
             NOT_OWNER
         );
         until_reported(&lab, &operator, 0).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn deleting_a_mysql_boundary_in_mode_observe_ends_its_log() {
+        let lab = Lab::new().await;
+        let server = mysql_server::Server::new();
+        let url = format!("--from-literal=url={}", server.url("fencedlock"));
+        kubectl(&lab, &["create", "secret", "generic", "mysql", &url]);
+        lab.bind_secrets().await;
+        let _operator = lab.operator_with_short_timers().await;
+        let spec = mysql_server::boundary("Observe", json!({}))["spec"].clone();
+        lab.declare_spec("a", critical_lock()).await;
+        lab.declare_boundary("db", spec.clone()).await;
+        lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.until_active("a", 1, "x").await;
+        let count = "select count(*) from information_schema.triggers where trigger_schema = 'app'";
+        let until_triggers = async |expected: &str| {
+            eventually("the triggers", async || server.sql(count) == expected).await;
+        };
+        until_triggers("3").await;
+
+        kubectl(&lab, &["delete", "writeboundary", "db"]);
+        until_triggers("0").await;
+
+        lab.declare_boundary("db", spec).await;
+        until_triggers("3").await;
+        assert_eq!(server.session("web").await.code(INSERT).await, OK);
     }
 
     #[tokio::test(flavor = "multi_thread")]

@@ -28,7 +28,7 @@ use super::{
     diagnosis::diagnose,
     examine::examine,
     guard::{
-        activate, blockers,
+        abandoned, activate, blockers,
         context::{self, Context},
         install::{self, InstallScope},
         installed::GuardRow,
@@ -202,6 +202,11 @@ impl MySql {
     async fn open_guard(&self) -> Result<()> {
         let _turn = self.context.server.tenant.enter(Work::Takeover).await;
         opening::open(&self.context, &mut self.context.connect().await?).await
+    }
+
+    async fn abandon_guard(&self) -> Result<()> {
+        let _turn = self.context.server.tenant.enter(Work::Takeover).await;
+        abandoned::stop_logging(&self.context, &mut self.context.connect().await?).await
     }
 
     async fn has_closed_guard(&self) -> Result<bool> {
@@ -386,6 +391,10 @@ impl Backend for MySql {
 
     fn open(&self) -> BoxFuture<'_, Result<(), StoreError>> {
         self.open_guard().err_into().boxed()
+    }
+
+    fn stop_logging(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.abandon_guard().err_into().boxed()
     }
 
     fn is_closed(&self) -> BoxFuture<'_, Result<bool, StoreError>> {

@@ -229,6 +229,12 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Box::pin(async { Err(StoreError::refused("this type of guard cannot be opened")) })
     }
 
+    /// Stops writing to logs that only the operator empties, after a boundary in mode Observe was deleted. Changes nothing about
+    /// a guard that still enforces, or that now belongs to a boundary with another UID.
+    fn stop_logging(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Whether the guard of a deleted boundary is still in its store, and not opened. True if the backend cannot
     /// tell. Changes nothing.
     fn is_closed(&self) -> BoxFuture<'_, Result<bool, StoreError>> {

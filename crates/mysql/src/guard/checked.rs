@@ -98,6 +98,18 @@ pub(crate) async fn disable(
     change(session, &delete_mode(template)).await
 }
 
+/// Makes `enter` record nothing more about a guard in mode Observe.
+pub(crate) async fn stop_observing(
+    session: &mut Session,
+    template: &Template,
+    installed: &Installed,
+) -> Result<()> {
+    if installed.check_mode.is_none() {
+        return Ok(());
+    }
+    change(session, &suspend(template)).await
+}
+
 async fn change(session: &mut Session, statement: &str) -> Result<()> {
     if blockers::attempt(session, statement).await? {
         return Ok(());

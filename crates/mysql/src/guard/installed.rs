@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::holds;
 use super::incarnation::{self, SKIPPED_EPOCHS};
 use super::template::{
-    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, HOLD_PROCEDURES, PROCEDURES, Routine, SCHEMA,
-    SPARE_EPOCHS, Template, UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
+    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, HOLD_PROCEDURES, IGNORE_ERRORS, PROCEDURES, Routine,
+    SCHEMA, SPARE_EPOCHS, Template, UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
 };
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
@@ -671,6 +671,19 @@ impl Installed {
 
     pub(crate) fn has_guard(&self) -> bool {
         self.row.as_ref().is_some_and(|row| !row.is_removed)
+    }
+
+    /// Whether there is a guard, and no boundary with another UID has adopted it.
+    pub(crate) fn is_guard_of(&self, uid: &str) -> bool {
+        // The record is empty if a script installed the guard, and no boundary has adopted it.
+        self.has_guard() && ["", uid].contains(&&*self.record().uid)
+    }
+
+    /// Whether none of the guard's triggers and checks enforces. A switch to mode Observe may not have reached all.
+    pub(crate) fn only_observes(&self, template: &Template) -> bool {
+        let mut triggers = self.own_triggers(template);
+        triggers.all(|trigger| trigger.body.starts_with(IGNORE_ERRORS))
+            && self.check_mode.iter().all(|mode| !mode.is_enforced)
     }
 
     /// Whether the guard refuses the claims of an earlier incarnation.

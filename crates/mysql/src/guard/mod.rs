@@ -1,5 +1,6 @@
 //! Renders, installs and reads the guard, and moves its fence. Start with `template`.
 
+pub(crate) mod abandoned;
 pub(crate) mod activate;
 pub(crate) mod blockers;
 pub(crate) mod checked;

@@ -31,9 +31,7 @@ pub(crate) async fn open(context: &Context, session: &mut Session) -> Result<()>
 async fn open_locked(context: &Context, session: &mut Session) -> Result<()> {
     let template = &context.template;
     let installed = context.read(session).await?;
-    // The record is empty if a script installed the guard, and no boundary has adopted it.
-    let uid = installed.record().uid;
-    if !installed.has_guard() || !(uid.is_empty() || uid == context.uid) {
+    if !installed.is_guard_of(&context.uid) {
         return Ok(());
     }
 

@@ -41,7 +41,7 @@ const SEPARATORS: &str = "with recursive n (i) as (select 0 union all select i +
 /// The condition for the rows of a log that are not [`SEPARATORS`].
 pub(crate) const IS_RECORD: &str = "length(id) > 3";
 /// The start of a trigger that never fails a write, even if the guard's objects are gone, locked or new.
-const IGNORE_ERRORS: &str = "begin declare exit handler for sqlexception begin end;";
+pub(super) const IGNORE_ERRORS: &str = "begin declare exit handler for sqlexception begin end;";
 /// The names of the procedures that workers call. All guards of a server share them.
 pub(crate) const PROCEDURES: [&str; 10] = [
     "ticket",

@@ -1,7 +1,9 @@
 //! Opening a guard, closing it again, and purging it.
 
 use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, MovedBy};
+use fencedlock_store::{
+    Activation, Backend, ExamineError, ExamineRequest, MovedBy, restore::GuardHistory,
+};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use serde_json::{Value, json};
 
@@ -434,4 +436,116 @@ async fn a_removal_names_what_its_user_lacks_and_works_through_a_role() {
             .unwrap()
             .contains("DROP USER")
     );
+}
+
+/// The number of rows in the guards' logs.
+fn logged_rows(server: &Server) -> u64 {
+    let logs = server.sql(
+        "select table_name from information_schema.tables where table_schema = 'fencedlock' and table_name like 'log%'",
+    );
+    let count = |log: &str| server.sql(&format!("select count(*) from fencedlock.{log}"));
+    logs.lines()
+        .map(|log| count(log).parse::<u64>().unwrap())
+        .sum()
+}
+
+#[tokio::test]
+async fn a_deleted_boundary_in_mode_observe_logs_nothing_and_fails_no_write_until_it_is_back() {
+    let server = Server::new();
+    let observing = |uid: &str| {
+        let mut declared = boundary("Observe", json!({}));
+        declared["metadata"]["uid"] = uid.into();
+        server.backend(&declared)
+    };
+    let is_logged = async || {
+        let before = logged_rows(&server);
+        assert_eq!(writes(&server).await, [OK; 3]);
+        logged_rows(&server) > before
+    };
+    let first = observing("first");
+    activate(&first, 2).await;
+
+    assert_eq!(observing("unrelated").stop_logging().await, Ok(()));
+    assert!(is_logged().await);
+
+    let mut open = server.session("web").await;
+    open.text(&format!("start transaction; {INSERT}")).await;
+    assert!(first.stop_logging().await.is_err());
+    assert_eq!(open.code(&format!("{INSERT}; commit")).await, OK);
+
+    let is_done = std::cell::Cell::new(false);
+    let traffic = async {
+        while !is_done.get() {
+            assert_eq!(open.code(INSERT).await, OK);
+        }
+    };
+    let stop = async {
+        let result = first.stop_logging().await;
+        is_done.set(true);
+        result
+    };
+    assert_eq!(tokio::join!(traffic, stop).1, Ok(()));
+    assert!(!is_logged().await);
+
+    server.sql("grant lock tables on app.* to web");
+    let mut web = server.session("web").await;
+    assert_eq!(web.text(&format!("{INSERT}; show warnings")).await, "");
+    let locked = format!("lock tables app.t write; {INSERT}; unlock tables");
+    assert_eq!(web.code(&locked).await, OK);
+
+    // A missing part of a guard that was installed before would look like the load of a dump.
+    let second = observing("second").with_history(GuardHistory::Installed);
+    assert!(examine(&second).await.is_sound());
+    assert!(is_logged().await);
+
+    assert_eq!(second.stop_logging().await, Ok(()));
+    let enforcing = created(&server, "third").with_history(GuardHistory::Installed);
+    activate(&enforcing, 2).await;
+    assert_eq!(writes(&server).await, [NO_CLAIM, NOT_OWNER, OK]);
+    prove(&enforcing).await;
+}
+
+#[tokio::test]
+async fn only_a_guard_that_has_reached_mode_observe_loses_its_triggers() {
+    let server = Server::new();
+    let enforcing = server.enforcing();
+    activate(&enforcing, 2).await;
+    let before = server.triggers();
+
+    let observing = server.backend(&boundary("Observe", json!({})));
+    assert_eq!(observing.stop_logging().await, Ok(()));
+
+    assert_eq!(server.triggers(), before);
+    assert_eq!(writes(&server).await, [NO_CLAIM, NOT_OWNER, OK]);
+}
+
+#[tokio::test]
+async fn checked_transactions_continue_without_a_log_after_their_boundary_in_mode_observe_is_deleted()
+ {
+    let server = Server::new();
+    let observing = server.checking("Observe");
+    examine(&observing).await;
+    let is_logged = async || {
+        let (mut worker, before) = (server.session("worker").await, logged_rows(&server));
+        let claim = worker.take_checked("k").await.unwrap();
+        assert_eq!(worker.write_checked(&claim).await, OK);
+        logged_rows(&server) > before
+    };
+    assert!(is_logged().await);
+
+    assert_eq!(observing.stop_logging().await, Ok(()));
+    assert!(!is_logged().await);
+
+    prove(
+        &server
+            .checking("Enforce")
+            .with_history(GuardHistory::Installed),
+    )
+    .await;
+    assert_eq!(observing.stop_logging().await, Ok(()));
+    let mut worker = server.session("worker").await;
+    let former = worker.take_checked("k").await.unwrap();
+    let current = worker.take_checked("k").await.unwrap();
+    assert_eq!(worker.write_checked(&former).await, NOT_OWNER);
+    assert_eq!(worker.write_checked(&current).await, OK);
 }

@@ -1,5 +1,5 @@
 //! Acts on a deletion that a watch has reported: opens the guard under `deletionPolicy: Open`, and otherwise
-//! notices its removal (docs/development/design.md, Deleting a boundary or a lock).
+//! notices its removal. It also ends the logging of mode Observe (docs/development/design.md, Deleting a boundary or a lock).
 //!
 //! Start with [`boundary_deleted`] and [`lock_deleted`]. An object that is merely absent never gets here.
 
@@ -88,7 +88,9 @@ fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Mis
     let id = EntryId::of(&boundary);
     let spec = &boundary.spec;
     // A recorded guard still enforces if a switch to mode Observe has not reached it.
-    if !deletion::enforces(spec) && shard.writers.record.contains(&id) != Some(true) {
+    let may_enforce = deletion::enforces(spec) || shard.writers.record.contains(&id) == Some(true);
+    let may_log = deleted == Missing::Boundary && !deletion::enforces(spec);
+    if !may_enforce && !may_log {
         return;
     }
 
@@ -102,7 +104,7 @@ fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Mis
         deletion::store_of(spec)
     ));
 
-    if deletion::opens(&boundary) {
+    if may_enforce && deletion::opens(&boundary) {
         shard.writers.record.set_opened(&id.boundary, true);
     }
     shard.writers.record.changed.notify_one();
@@ -116,10 +118,18 @@ fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Mis
         was_leading,
         queue,
     };
-    shard.jobs.cleanups.spawn(deletion.run(opener));
+
+    if may_log {
+        let task = deletion.clone().stop_logging(Arc::clone(&opener));
+        shard.jobs.cleanups.spawn(task);
+    }
+    if may_enforce {
+        shard.jobs.cleanups.spawn(deletion.run(opener));
+    }
 }
 
 /// One observed deletion, for one guard.
+#[derive(Clone)]
 struct Deletion {
     shard: Arc<Shard>,
     id: EntryId,
@@ -161,6 +171,49 @@ impl Deletion {
 
         drop(opener);
         self.until_removed().await;
+    }
+
+    /// Ends the logging of mode Observe, with retries. The store leaves alone a guard that a replacement has adopted.
+    async fn stop_logging(self, backend: Arc<dyn Backend>) {
+        let (shard, cleanups) = (&self.shard, &self.shard.jobs.cleanups);
+        self.pause(REPLACEMENT_TIME).await;
+        if !self.until_leading().await {
+            return;
+        }
+
+        // A proof that is still running would undo this. A replacement's activations must not wait here.
+        let key = &self.id.boundary;
+        if !shard.caches.boundaries.contains(key) {
+            drop(cleanups.gate(key).write_owned().await);
+        }
+
+        // It has its own queue, because an opening is more urgent.
+        let store = deletion::store_of(&self.boundary.spec);
+        let queue = cleanups.queue(format!("logs of {}/{store}", key.namespace()));
+
+        for (failures, delay) in (1..).zip(RETRIES.build()) {
+            let attempt = async {
+                let _turn = queue.acquire().await;
+                with_timeout(shard.settings.proof_timeout, backend.stop_logging()).await
+            };
+            let Err(failure) = attempt.await else {
+                return;
+            };
+
+            if failures == FAILURES_BEFORE_EVENT {
+                let note = format!(
+                    "the guard still logs writes, and nothing empties its log: {}. The operator retries for ten \
+                     minutes; fencedlock guard remove ends the log too",
+                    failure.cause
+                );
+                self.publish("GuardStillLogs", true, note);
+            }
+
+            if cleanups.stopping.is_cancelled() {
+                return;
+            }
+            self.pause(delay).await;
+        }
     }
 
     /// Sleeps, but only briefly once the operator is stopping.
@@ -307,17 +360,21 @@ impl Deletion {
     /// Publishes an Event, unless the guard never enforced or was opened before.
     fn announce(&self, reason: &'static str, warning: bool, note: String) {
         if self.shard.writers.record.contains(&self.id) != Some(false) {
-            let event = EventDraft {
-                reason,
-                warning,
-                note,
-                began: None,
-            };
-            self.shard
-                .writers
-                .events
-                .publish(&self.boundary, vec![event]);
+            self.publish(reason, warning, note);
         }
+    }
+
+    fn publish(&self, reason: &'static str, warning: bool, note: String) {
+        let event = EventDraft {
+            reason,
+            warning,
+            note,
+            began: None,
+        };
+        self.shard
+            .writers
+            .events
+            .publish(&self.boundary, vec![event]);
     }
 
     /// Clears the record of a deleted boundary's guard once the store shows that it was removed. The boundary's
