@@ -193,7 +193,7 @@ impl Examiner<'_> {
             .collect();
         if !withheld.is_empty() {
             for effect in withheld {
-                self.report.withhold(effect, self.installed.has_guard());
+                self.report.withhold(effect, !self.installed.is_new());
             }
             let (session, server) = (&mut self.session, &self.server);
             return poll::record_examined(

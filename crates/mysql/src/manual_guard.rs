@@ -304,8 +304,11 @@ fn describe_removed(template: &Template, removed: &Removed) -> String {
     if removed.is_nothing() {
         return format!("no table of this server has a guard of {boundary}");
     }
-    if tables.is_empty() {
+    if tables.is_empty() && removed.had_transactions {
         return format!("removed the guard of {boundary}: its transactions are no longer checked");
+    }
+    if tables.is_empty() {
+        return format!("removed the guard of {boundary}, which had no triggers left");
     }
     format!(
         "removed the guard of {boundary}: any user with write privileges can write to {}",

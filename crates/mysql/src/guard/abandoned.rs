@@ -3,6 +3,8 @@
 //! The logs themselves stay: LOCK TABLES fails on a table whose triggers name a missing one. The guard keeps its fence
 //! and its keys, and the next installation treats its tables as new.
 
+use std::collections::BTreeSet;
+
 use super::{
     checked, context::Context, ddl, install, installed::Record, template::LOCK_WAIT,
     visibility::require_visible,
@@ -29,25 +31,29 @@ async fn stop_logging_locked(context: &Context, session: &mut Session) -> Result
     let triggers: Vec<_> = installed.own_triggers(template).collect();
     require_visible(session, &before.tables, &triggers).await?;
 
-    // First, or the missing triggers would look like an alteration or the load of a dump.
-    let mut record = Record {
+    let abandoned = Record {
+        is_abandoned: true,
         digest: String::new(),
         ..before.clone()
     };
-    for table in &before.tables {
-        record.remove_table(template, table, false);
-    }
-    install::save(session, template, &before, &record).await?;
+    install::save(session, template, &before, &abandoned).await?;
 
     // Like an installation, it continues after a table that is busy.
     let mut outcome = checked::stop_observing(session, template, &installed).await;
-    let mut busy_table = None;
+    let mut failed = BTreeSet::new();
     for trigger in triggers {
-        if busy_table != Some(&trigger.table) {
-            let result = ddl::drop_trigger(session, trigger).await;
-            busy_table = result.is_err().then_some(&trigger.table);
-            outcome = outcome.and(result);
+        if !failed.contains(&trigger.table)
+            && let Err(error) = ddl::drop_trigger(session, trigger).await
+        {
+            failed.insert(&trigger.table);
+            outcome = outcome.and(Err(error));
         }
     }
-    outcome
+
+    // A recorded table without triggers counts as an alteration. One that still has any must stay known.
+    let mut record = abandoned.clone();
+    for table in before.tables.iter().filter(|table| !failed.contains(table)) {
+        record.remove_table(template, table, false);
+    }
+    outcome.and(install::save(session, template, &abandoned, &record).await)
 }

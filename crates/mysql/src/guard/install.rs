@@ -182,7 +182,7 @@ async fn require_installable(
         installed.require_complete()?;
     }
 
-    if !installed.has_guard() {
+    if installed.is_new() {
         let server = Server::read(session).await?;
         if let Some(effect) = side_effects::unaccepted(context, session, &server)
             .await?
@@ -308,6 +308,7 @@ async fn begin_record(
         admits_unclaimed: row.record.admits_unclaimed && template.admits_unclaimed(),
         server: server_process(session).await?,
         is_opened_copy: false,
+        is_abandoned: false,
         ..row.record.clone()
     };
     record.schemas.extend(

@@ -58,6 +58,8 @@ pub(crate) struct Record {
     pub server: String,
     /// Whether `guard open-copy` has opened it, and no operator has installed it since.
     pub(crate) is_opened_copy: bool,
+    /// Whether its boundary was deleted in mode Observe, and no operator has installed it since. The takes read it.
+    pub(crate) is_abandoned: bool,
 }
 
 /// Identifies the running server. It differs on every copy, even one of the data directory, and after a restart.
@@ -671,6 +673,12 @@ impl Installed {
 
     pub(crate) fn has_guard(&self) -> bool {
         self.row.as_ref().is_some_and(|row| !row.is_removed)
+    }
+
+    /// Whether an installation would begin to affect the application.
+    pub(crate) fn is_new(&self) -> bool {
+        let row = self.row.as_ref();
+        row.is_none_or(|row| row.is_removed || row.record.is_abandoned)
     }
 
     /// Whether there is a guard, and no boundary with another UID has adopted it.

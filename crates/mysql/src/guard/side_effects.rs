@@ -50,7 +50,7 @@ pub(crate) fn withholds(effect: &SideEffect, template: &Template, installed: &In
             .iter()
             .any(|table| installed.lacks_snapshot_check(template, &table.name))
     };
-    !installed.has_guard() || *effect == filtered_replicas() && (adds_transactions || is_outdated())
+    installed.is_new() || *effect == filtered_replicas() && (adds_transactions || is_outdated())
 }
 
 /// The effect of creating a routine, if this server has a replica and the boundary does not accept it.

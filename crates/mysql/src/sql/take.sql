@@ -2,7 +2,7 @@ take: begin
   declare its_guard binary(16);
   declare its_nonce binary(36);
   declare writers blob;
-  declare removed, observing, checked, is_current boolean;
+  declare removed, observing, abandoned, checked, is_current boolean;
   declare divider binary(1);
   declare timeout int unsigned;
   declare caller_timeout int unsigned default @@session.innodb_lock_wait_timeout;
@@ -22,8 +22,8 @@ take: begin
     start transaction;
     @identify_once@
     select g.id, g.nonce, g.key_writers, g.is_removed, locate('"isObserving":true', g.record) > 0, g.take_timeout, f.epoch, f.ticket_floor, k.id, k.epoch, i.ticket_mask, @is_live@,
-           k.claim, @mode@, @need@
-      into its_guard, its_nonce, writers, removed, observing, timeout, issued, lowest, slot, former, mask, is_current, replaced, its_mode, need
+           k.claim, @mode@, @need@, locate('"isAbandoned":true', g.record) > 0
+      into its_guard, its_nonce, writers, removed, observing, timeout, issued, lowest, slot, former, mask, is_current, replaced, its_mode, need, abandoned
       from fencedlock.guards g join fencedlock.fences f on f.guard = g.id left join fencedlock.active_incarnations i on i.guard = g.id
       left join fencedlock.key_fences k on k.guard = g.id and k.key_hash = its_hash
      where g.key_lock = of_lock;
@@ -130,7 +130,7 @@ take: begin
         insert into fencedlock.checked_takes values (its_guard, @login@, uuid()) on duplicate key update login = @login@, id = uuid();
       end if;
     end if;
-    if observing and replaced is not null then
+    if observing and not abandoned and replaced is not null then
       insert ignore into fencedlock.former_claims values (left(sha2(concat(its_guard, replaced), 256), 40), its_guard, unix_timestamp(now(6)));
     end if;
     commit;

@@ -441,7 +441,7 @@ async fn a_removal_names_what_its_user_lacks_and_works_through_a_role() {
 /// The number of rows in the guards' logs.
 fn logged_rows(server: &Server) -> u64 {
     let logs = server.sql(
-        "select table_name from information_schema.tables where table_schema = 'fencedlock' and table_name like 'log%'",
+        "select table_name from information_schema.tables where table_schema = 'fencedlock' and (table_name like 'log%' or table_name = 'former_claims')",
     );
     let count = |log: &str| server.sql(&format!("select count(*) from fencedlock.{log}"));
     logs.lines()
@@ -471,6 +471,8 @@ async fn a_deleted_boundary_in_mode_observe_logs_nothing_and_fails_no_write_unti
     let mut open = server.session("web").await;
     open.text(&format!("start transaction; {INSERT}")).await;
     assert!(first.stop_logging().await.is_err());
+    let recorded = "select count(*) from fencedlock.guards where locate('\"name\":\"t\"', record)";
+    assert_eq!(server.sql(recorded), "1");
     assert_eq!(open.code(&format!("{INSERT}; commit")).await, OK);
 
     let is_done = std::cell::Cell::new(false);
@@ -548,4 +550,22 @@ async fn checked_transactions_continue_without_a_log_after_their_boundary_in_mod
     let current = worker.take_checked("k").await.unwrap();
     assert_eq!(worker.write_checked(&former).await, NOT_OWNER);
     assert_eq!(worker.write_checked(&current).await, OK);
+}
+
+#[tokio::test]
+async fn a_guard_that_has_lost_its_triggers_with_its_boundary_is_still_found_by_a_removal() {
+    let server = Server::new();
+    server.sql("create table app.u like app.t");
+    prove(&server.backend(&other("u"))).await;
+    let observing = server.backend(&boundary("Observe", json!({})));
+    examine(&observing).await;
+    assert_eq!(observing.stop_logging().await, Ok(()));
+
+    let printed = Server::guard_command(&server.url("admin"), &["remove", "db", "-n", "team"]);
+
+    let printed = printed.unwrap();
+    assert!(
+        printed.contains("had no triggers left") && !printed.contains("team/other"),
+        "{printed}"
+    );
 }

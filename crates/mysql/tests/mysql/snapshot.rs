@@ -412,8 +412,16 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
     assert!(lock.backend.activate_now(&owner(1)).await.is_err());
     assert_eq!(server.sql("show databases like 'fencedlock'"), "");
 
-    // The twin: the accepted effect is real.
+    // A guard that has lost its triggers with its boundary counts as new.
     let unaccepted = lock.backend.clone();
+    examine(&unaccepted.clone().accepting(&["SnapshotConflicts"])).await;
+    assert_eq!(unaccepted.stop_logging().await, Ok(()));
+    assert_eq!(
+        examine(&unaccepted).await.unproven_reason(),
+        Some(Reason::SideEffectNotAccepted)
+    );
+
+    // The twin: the accepted effect is real.
     lock.backend = lock.backend.accepting(&["SnapshotConflicts"]);
     assert_eq!(examine(&lock.backend).await.notes(), [""; 0]);
     let mut former = server.claiming("worker", &lock.hand_over().await).await;

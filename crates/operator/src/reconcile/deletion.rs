@@ -192,6 +192,13 @@ impl Deletion {
         let queue = cleanups.queue(format!("logs of {}/{store}", key.namespace()));
 
         for (failures, delay) in (1..).zip(RETRIES.build()) {
+            // A restore can bring the same object back, which the store cannot tell.
+            let cached = shard.caches.boundaries.get(key);
+            let cached = cached.and_then(|parsed| parsed.object.ok());
+            if cached.is_some_and(|cached| cached.metadata.uid == self.boundary.metadata.uid) {
+                return;
+            }
+
             let attempt = async {
                 let _turn = queue.acquire().await;
                 with_timeout(shard.settings.proof_timeout, backend.stop_logging()).await
@@ -202,7 +209,7 @@ impl Deletion {
 
             if failures == FAILURES_BEFORE_EVENT {
                 let note = format!(
-                    "the guard still logs writes, and nothing empties its log: {}. The operator retries for ten \
+                    "the guard may still log writes, and nothing empties its log: {}. The operator retries for ten \
                      minutes; fencedlock guard remove ends the log too",
                     failure.cause
                 );
