@@ -130,7 +130,7 @@ case $suite in
     ;;
 
   test-clients) hack/clients-test.sh ;;
-  test-clients.core) hack/clients-test.sh -m core ;;
+  test-clients.core) hack/clients-test.sh -m core --durations 20 ;;
   test-clients.all) CLIENTS_ALL=1 hack/clients-test.sh ;;
   test-clients.mysql)
     for version in "${mysql_versions[@]}"; do

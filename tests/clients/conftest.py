@@ -31,7 +31,7 @@ from session import (
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "core_without_variations: a long scenario, which `make test-clients VARIANT=core` does not vary")
+    config.addinivalue_line("markers", "core_with_variations: a basic scenario, which `make test-clients VARIANT=core` varies too")
     config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients VARIANT=core` runs it")
     config.addinivalue_line("markers", "everywhere: `make test-clients` runs it with each single variation of README.md")
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
@@ -59,7 +59,7 @@ def is_selected(item: pytest.Item) -> bool:
         "guard": item.path.name in (("test_scenarios.py", "test_mysql.py") if is_checked else ("test_differential.py",)),
     }
     count = sum(is_varied for name, is_varied in variations.items() if name not in named)
-    if "core_without_variations" in marks and item.config.getoption("markexpr") == "core":
+    if "core_with_variations" not in marks and item.config.getoption("markexpr") == "core":
         return count == 0
     return count <= (1 if marks & {"core", "everywhere"} else 0)
 

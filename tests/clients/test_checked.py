@@ -71,6 +71,7 @@ def test_a_take_waits_for_a_transaction_that_has_written(worker: Session, run: R
 
 
 @pytest.mark.core
+@pytest.mark.core_with_variations
 def test_a_statement_in_autocommit_mode_holds_its_key(worker: Session, run: Run) -> None:
     hold(worker, run)
     statement = f"insert into counters values ('{run.key}', 1)"

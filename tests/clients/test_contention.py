@@ -48,7 +48,6 @@ def is_held(worker: Session, run: Run, other_outcomes: tuple[str, ...] = ("busy"
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_workers_that_try_a_lock_lose_no_update(connect: Connect, run: Run) -> None:
     workers = [connect() for _ in range(SESSIONS)]
     plain, held = Counter(run, workers[0], "plain"), Counter(run, workers[0], "held")
@@ -111,7 +110,6 @@ def test_workers_whose_locks_expire_lose_no_update(connect: Connect, run: Run) -
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.harmed_by_release("go", "node", reason="a task that has inherited a hold skips the lock")
 def test_a_follow_up_that_needs_the_same_lock_loses_no_update(worker: Session, run: Run) -> None:
     """The plain lock is busy for the follow-up, which tries again after the job."""
@@ -159,7 +157,6 @@ def take_turns(workers: list[Session], run: Run, has_hold: bool) -> tuple[list[i
 
 @newer("have workers without a fair lock")
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_a_fair_lock_keeps_its_order(connect: Connect, run: Run) -> None:
     workers = [connect() for _ in range(SESSIONS)]
     plain = take_turns(workers, run, has_hold=False)

@@ -229,7 +229,6 @@ def test_fencing_off_gives_the_results_of_the_plain_lock(connect: Connect, run: 
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_no_work_of_a_lost_hold_lands(connect: Connect, run: Run) -> None:
     landed = {
         f"{name}, lost before step {point}": notes

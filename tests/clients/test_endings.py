@@ -27,7 +27,6 @@ def read_committed(run: Run) -> Iterator[None]:
 
 @hides_errors
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.parametrize("name", [REPORT, TESTED])
 def test_the_works_error_precedes_the_loss_and_that_precedes_the_locks(worker: Session, run: Run, name: str) -> None:
     end, fail = ("end",), ("fail", run.FAILURE)
@@ -96,7 +95,6 @@ def test_a_hold_whose_release_fails_does_not_end_cleanly(worker: Session, run: R
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.harmed_by_release(reason="a take terminates the transaction of a hold that has ended cleanly")
 def test_the_transaction_of_a_cleanly_ended_hold_is_neither_terminated_nor_passed(connect: Connect, run: Run, access: str) -> None:
     if RELEASE and access not in LANGUAGES:

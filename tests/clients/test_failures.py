@@ -22,7 +22,6 @@ access = fixtures.every_server
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.harmed_by_release(reason="a hold hides the lock's error unless it sees the transaction")
 @pytest.mark.parametrize("has_successor", [False, True], ids=["expired", "taken over"])
 def test_an_expired_lock_rolls_back_a_transaction_that_the_library_cannot_see(worker: Session, run: Run, has_successor: bool) -> None:
@@ -43,7 +42,6 @@ def test_an_expired_lock_rolls_back_a_transaction_that_the_library_cannot_see(wo
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.harmed_by_release(reason="a hold that has failed ends cleanly")
 def test_a_task_that_a_failed_hold_abandons_cannot_overwrite_the_retry(worker: Session, run: Run) -> None:
     hold(worker, run)

@@ -71,7 +71,6 @@ def test_only_the_owners_forwarded_claim_writes(connect: Connect, run: Run, guar
 @direct
 @newer("skip the check of a lock that has no guard in the database")
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.parametrize("guard", EVERY_GUARD)
 def test_a_claim_is_refused_if_only_other_locks_have_a_guard(worker: Session, run: Run, guard: str) -> None:
     """The connection is warm, so that nothing that it remembers of another lock can help."""
@@ -120,7 +119,6 @@ def test_every_truncated_claim_is_rejected(worker: Session, run: Run) -> None:
 @checked
 @newer("check only a claim that is whole")
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_a_truncated_claim_is_refused_without_the_call_too(worker: Session, run: Run) -> None:
     claim = run.take()
     for truncated in [claim[:-1], claim.removesuffix("-checked"), claim[: claim.index("@") + 2]]:

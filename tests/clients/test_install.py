@@ -35,7 +35,6 @@ def assert_a_former_owner_is_refused(former: Session, successor: Session, run: R
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_the_installed_guard_fences_and_a_repetition_changes_nothing(connect: Connect, fresh: Run) -> None:
     first, second = (connect(database=fresh.database_name) for _ in range(2))
     assert message("no_guard", lock=REPORT) in first.expect("error", "hold", "redis", REPORT, fresh.key)

@@ -74,6 +74,7 @@ def test_a_claim_that_is_set_without_the_library_leaks(connect: Connect, run: My
 
 @pytest.mark.core
 @pytest.mark.triggers
+@pytest.mark.core_with_variations
 def test_a_refusal_aborts_its_transaction(connect: Connect, run: MySqlRun) -> None:
     worker = connect(single=True)
     hold(worker, run)
@@ -239,6 +240,7 @@ def write_from_old_snapshot(run: MySqlRun, is_isolated: bool) -> str:
 
 @pytest.mark.core
 @pytest.mark.triggers
+@pytest.mark.core_with_variations
 def test_a_snapshot_from_before_the_hold_loses_no_update(is_isolated: bool, worker: Session, run: MySqlRun) -> None:
     begin_and_read(worker, run, "repeatable read")
     worker.ok("exec", unguarded_insert(run))

@@ -63,7 +63,6 @@ def begin_request(worker: Session, run: Run) -> None:
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.harmed_by_release(reason="a hold waits for a second server connection while its transaction has the last one")
 def test_a_hold_that_gets_no_connection_fails_before_a_bystander_does(open_pooled: Open, pooler: int, run: Run, access: str) -> None:
     if RELEASE and access == "sql-pq":
@@ -88,7 +87,6 @@ def test_a_hold_that_gets_no_connection_fails_before_a_bystander_does(open_poole
 
 @newer("have no separate address in their workers")
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_a_separate_address_serves_each_call(open_pooled: Open, postgres: Postgres, run: Run) -> None:
     worker = open_pooled(postgres.port)
     begin_request(worker, run)

@@ -12,7 +12,6 @@ access = fixtures.every_server
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_a_reentry_calls_the_lock_and_keeps_the_claim(worker: Session, run: Run) -> None:
     worker.lock = lock = ScriptedLock()
     claim = worker.ok("hold", "remote-reentrant", REPORT, run.key)
@@ -27,7 +26,6 @@ def test_a_reentry_calls_the_lock_and_keeps_the_claim(worker: Session, run: Run)
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.parametrize("kind", ["remote", "remote-reentrant"])
 def test_a_nested_hold_is_busy_if_the_lock_is(worker: Session, run: Run, kind: str) -> None:
     worker.lock = lock = ScriptedLock(is_granted_once=True)

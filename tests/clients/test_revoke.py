@@ -14,7 +14,6 @@ access = fixtures.every_server
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.parametrize("guard", EVERY_GUARD)
 def test_only_the_owner_of_the_revoked_key_is_refused(connect: Connect, run: Run) -> None:
     owner, other = connect(), connect()

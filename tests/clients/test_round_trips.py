@@ -24,7 +24,6 @@ access = fixtures.every_server
 
 @newer("send each call in a transaction with round trips of its own")
 @pytest.mark.core
-@pytest.mark.core_without_variations
 def test_a_hold_adds_few_round_trips_and_no_connection(worker_port: Callable[[str], int], run: Run, access: str) -> None:
     cost = asdict(added_cost(worker_port(WORKER_OF[access]), access, run))
     print(f"\n{access}: {cost}")

@@ -18,6 +18,7 @@ def hold(session: Session, run: Run, name: str = REPORT) -> str:
 
 
 @pytest.mark.core
+@pytest.mark.core_with_variations
 def test_a_stalled_worker_is_refused_after_a_takeover(connect: Connect, run: Run, access: str) -> None:
     first, second = connect(), connect()
     former = hold(first, run)
@@ -41,6 +42,7 @@ def test_the_stalled_write_lands_without_a_hold(worker: Session, run: Run) -> No
 
 
 @pytest.mark.core
+@pytest.mark.core_with_variations
 def test_every_write_carries_the_claim(worker: Session, run: Run, access: str) -> None:
     claim = hold(worker, run)
     commands = run.writes(access)

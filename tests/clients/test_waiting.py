@@ -24,7 +24,6 @@ def run_job(worker: Session, run: Run) -> None:
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.parametrize(("kind", "outcome", "calls"), [("remote", "busy", ACQUIRED_AGAIN), ("remote-waiting", "ok", ["acquire"])], ids=["tried", "waiting"])
 def test_a_late_worker_runs_after_its_successor_only_if_its_lock_waits(connect: Connect, run: Run, kind: str, outcome: str, calls: list[str]) -> None:
     """The worker stalls directly after its acquisition. With a lock that does not wait, only one worker is to run the job."""
@@ -35,7 +34,6 @@ def test_a_late_worker_runs_after_its_successor_only_if_its_lock_waits(connect: 
 
 
 @pytest.mark.core
-@pytest.mark.core_without_variations
 @pytest.mark.parametrize("kind", ["remote", "remote-waiting"])
 def test_a_late_worker_leaves_a_running_successor_alone(connect: Connect, run: Run, kind: str) -> None:
     late, successor = connect(), connect()
