@@ -40,11 +40,11 @@ endif
 # In `a+b,c`, b and then c run beside a. Fault injection and the controllers of e2e have deadlines, so they run alone.
 TEST_GROUPS := main code stores mysql cluster libraries upgrades faults pods release
 GROUP_main := build-tests+tools,test-scripts,test-alerts test-postgres+test-redis,test-helm test-mysql+test-fast test-cluster \
-  test-pods,test-differential+test-demo test-drill test-campaign
+  test-pods,test-differential+test-demo test-drill
 GROUP_code := test-clients.core+lint.rust,lint.others
 GROUP_stores := test-postgres.extended+test-mysql.extended,test-redis.extended,test-redis.all test-postgres.tools test-postgres.all test-drill.all
 GROUP_mysql := test-mysql.all
-GROUP_cluster := test-cluster.extended test-cluster.controllers+test-gitops test-cluster.oldest test-cluster.newest
+GROUP_cluster := test-cluster.extended test-cluster.controllers+test-gitops test-cluster.oldest test-cluster.newest test-campaign
 GROUP_libraries := test-clients.all+test-clients.mysql
 GROUP_upgrades := test-clients.released+test-compat test-campaign.upgrade
 GROUP_faults := test-campaign.all test-campaign.detection test-campaign.routine test-differential.all+test-differential.detection

@@ -11,7 +11,7 @@ list_only=''
 if [ "${1:-}" = --list ]; then list_only=yes && shift; fi
 targets=("$@")
 cluster='cluster|compat' lint='lint(\.others)?( |$)' release='dist|publish'
-clients="redis\.(extended|all)|cluster\.extended|clients|$lint"
+clients="redis\.(extended|all)|cluster\.(extended|newest)|clients|$lint"
 
 is_root() { [ "$(id -u)" = 0 ]; }
 has_postgres() { system_postgres && has psql pgbench; }
@@ -57,8 +57,8 @@ missing_packages() {
   require ruby-pg clients ruby -e 'require "pg"'
   for gem in railties mysql2 sqlite3 redis; do require "ruby-$gem" clients ruby -e "gem '$gem'"; done
   require rubocop "$lint" has rubocop
-  require chromium 'cluster\.extended' has "${CHROMIUM:-chromium}"
-  require chromium-driver 'cluster\.extended' has "${CHROMEDRIVER:-chromedriver}"
+  require chromium 'cluster\.(extended|newest)' has "${CHROMIUM:-chromium}"
+  require chromium-driver 'cluster\.(extended|newest)' has "${CHROMEDRIVER:-chromedriver}"
   require curl 'test-(demo|drill|publish)' has curl
   require jq "$release" has jq
   require ruby "$release" has gem

@@ -106,13 +106,14 @@ case $suite in
     rust_tests helm 2
     ;;
 
-  test-cluster | test-cluster.newest)
-    [ "$suite" = test-cluster ] || export MIN_KUBERNETES=newest
+  test-cluster)
     build_tools
     hack/setup/build-clients.sh python python-library
     cluster_tests "${main[@]}"
     ;;
-  test-cluster.extended)
+  test-cluster.extended | test-cluster.newest)
+    # The extended tests depend on the version of Kubernetes too.
+    [ "$suite" = test-cluster.extended ] || { export MIN_KUBERNETES=newest && extended=(); }
     build_tools
     hack/setup/build-clients.sh python python-library go java java-library lock-services drivers
     cluster_tests "${extended[@]}"

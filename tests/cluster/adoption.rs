@@ -286,50 +286,6 @@ async fn with_jobs(lab: &Lab, mut replica: Client, key: &str, change: impl Futur
     });
 }
 
-/// Follows the guide in its own order: the application has its guard and its holds before there is an operator.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_operator_adopts_the_guard_of_a_migration_without_a_failed_job() {
-    let lab = Lab::new().await;
-    let server = shop_server("migration").await;
-    let login = async || connect(&server.url("shop", "shop")).await;
-    let mut worker = login().await;
-    worker
-        .batch_execute("create table invoices (id serial)")
-        .await
-        .unwrap();
-
-    let name = format!("{}/shop", lab.namespace);
-    postgres::install(&worker, &name, None).await.unwrap();
-    let former = hold(&mut worker, &lab, "long").await.unwrap();
-    let owner = hold(&mut worker, &lab, "long").await.unwrap();
-
-    let _operator = lab.operator_with_short_timers().await;
-    let mut shell = Shell::new(&lab);
-    shell.variables = vec![("FENCEDLOCK_DATABASE_URL", server.url("postgres", "shop"))];
-    fs::write(shell.path("job.py"), JOB_WITH_LOCK).unwrap();
-    let [_, database, hand_over, declare] =
-        generate_files(&shell, &lab, "").blocks("4. Let the operator prove it");
-    shell.run(&database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port)));
-    let (apply, status) = declare.split_once("fencedlock status").unwrap();
-
-    with_jobs(&lab, login().await, "short", async {
-        run_beside_jobs(&shell, &hand_over).await;
-        run_beside_jobs(&shell, apply).await;
-        until_verdict(&lab, Verdict::RiskAccepted, Fenced::Partly).await;
-    })
-    .await;
-
-    let printed = shell.run(&format!("fencedlock status{status}"));
-    assert!(printed.contains("RiskAccepted"), "{printed}");
-    postgres::install(&worker, &name, None).await.unwrap();
-    write(&mut worker, &owner).await.unwrap();
-    let refusal = write(&mut worker, &former).await;
-    assert!(
-        matches!(refusal, Err(FenceError::LostOwnership { .. })),
-        "{refusal:?}"
-    );
-}
-
 /// Runs a script in another thread, so that the jobs continue meanwhile.
 async fn run_beside_jobs(shell: &Shell<'_>, script: &str) {
     let mut command = shell.command(script);
@@ -340,95 +296,143 @@ async fn run_beside_jobs(shell: &Shell<'_>, script: &str) {
     assert!(output.status.success(), "{script}\n{output:?}");
 }
 
-/// Runs the commands of docs/shared-tables.md, "Give the workers a role of their own", as they are printed.
-#[tokio::test(flavor = "multi_thread")]
-async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
-    let lab = Lab::new().await;
-    let _operator = lab.operator_with_short_timers().await;
-    let server = shop_server("worker-role").await;
-    let login = async |role: &str| connect(&server.url(role, "shop")).await;
-    let web = login("shop").await;
-    web.batch_execute(
-        "create table invoices (id serial); create table databasechangeloglock (id int)",
-    )
-    .await
-    .unwrap();
-    let mut shell = Shell::new(&lab);
-    let admin_url = server.url("postgres", "shop");
-    shell.variables = vec![
-        ("FENCEDLOCK_DATABASE_URL", admin_url.clone()),
-        ("ADMIN_URL", admin_url.clone()),
-    ];
-    fs::write(shell.path("job.py"), JOB_WITH_LOCK).unwrap();
-    prepare(&shell, &lab, &server, "--triggers");
+mod extended {
+    use super::*;
 
-    let page = include_str!("../../docs/shared-tables.md");
-    let section = page
-        .split_once("## Give the workers a role of their own")
-        .unwrap()
-        .1;
-    let blocks = section
-        .split("```sh\n")
-        .skip(1)
-        .map(|block| block.split_once("```").unwrap().0);
-    let [shown, own] = ["shop", &lab.namespace].map(operator_login::name_for);
-    let blocks = blocks.map(|block| {
-        block
-            .replace("-n shop", &format!("-n {}", lab.namespace))
-            .replace(&shown, &own)
-    });
-    let [create_role, add_role, remove_role] = blocks.collect::<Vec<_>>().try_into().unwrap();
-    let run = async |script: &str| run_beside_jobs(&shell, script).await;
+    /// Runs the commands of docs/shared-tables.md, "Give the workers a role of their own", as they are printed.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
+        let lab = Lab::new().await;
+        let _operator = lab.operator_with_short_timers().await;
+        let server = shop_server("worker-role").await;
+        let login = async |role: &str| connect(&server.url(role, "shop")).await;
+        let web = login("shop").await;
+        web.batch_execute(
+            "create table invoices (id serial); create table databasechangeloglock (id int)",
+        )
+        .await
+        .unwrap();
+        let mut shell = Shell::new(&lab);
+        let admin_url = server.url("postgres", "shop");
+        shell.variables = vec![
+            ("FENCEDLOCK_DATABASE_URL", admin_url.clone()),
+            ("ADMIN_URL", admin_url.clone()),
+        ];
+        fs::write(shell.path("job.py"), JOB_WITH_LOCK).unwrap();
+        prepare(&shell, &lab, &server, "--triggers");
 
-    let mut old = login("shop").await;
-    with_jobs(&lab, login("shop").await, "old", async {
-        until_verdict(&lab, Verdict::RiskAccepted, Fenced::Partly).await;
-        run(&create_role).await;
-        connect(&admin_url).await.batch_execute("alter role shop_worker password 'shop_worker'").await.unwrap();
-        let mut new = login("shop_worker").await;
-        assert!(hold(&mut new, &lab, "1").await.is_err(), "a worker must not start before it is listed");
+        let page = include_str!("../../docs/shared-tables.md");
+        let section = page
+            .split_once("## Give the workers a role of their own")
+            .unwrap()
+            .1;
+        let blocks = section
+            .split("```sh\n")
+            .skip(1)
+            .map(|block| block.split_once("```").unwrap().0);
+        let [shown, own] = ["shop", &lab.namespace].map(operator_login::name_for);
+        let blocks = blocks.map(|block| {
+            block
+                .replace("-n shop", &format!("-n {}", lab.namespace))
+                .replace(&shown, &own)
+        });
+        let [create_role, add_role, remove_role] = blocks.collect::<Vec<_>>().try_into().unwrap();
+        let run = async |script: &str| run_beside_jobs(&shell, script).await;
+
+        let mut old = login("shop").await;
+        with_jobs(&lab, login("shop").await, "old", async {
+            until_verdict(&lab, Verdict::RiskAccepted, Fenced::Partly).await;
+            run(&create_role).await;
+            connect(&admin_url).await.batch_execute("alter role shop_worker password 'shop_worker'").await.unwrap();
+            let mut new = login("shop_worker").await;
+            assert!(hold(&mut new, &lab, "1").await.is_err(), "a worker must not start before it is listed");
+            run(&add_role).await;
+
+            // At start-up, a migration tool can take its lock as either role, and migrate only as the previous one.
+            assert_eq!(sqlstate(&new, "insert into databasechangeloglock values (1)").await, "ok");
+            let migration = "alter table invoices add note text; update invoices set note = ''; create table later (id serial)";
+            assert_eq!([sqlstate(&new, migration).await, sqlstate(&web, migration).await], ["42501", "ok"]);
+
+            // Old and new replicas refuse each other's stale writes.
+            let first = hold(&mut old, &lab, "1").await.unwrap();
+            let second = hold(&mut new, &lab, "1").await.unwrap();
+            assert!(matches!(write(&mut old, &first).await, Err(FenceError::LostOwnership(_))));
+            write(&mut new, &second).await.unwrap();
+            hold(&mut old, &lab, "1").await.unwrap();
+            assert!(matches!(write(&mut new, &second).await, Err(FenceError::LostOwnership(_))));
+        })
+        .await;
+
+        with_jobs(&lab, login("shop_worker").await, "new", async {
+            run(&remove_role).await;
+            until_verdict(&lab, Verdict::Enforced, Fenced::Yes).await;
+        })
+        .await;
+        let (unclaimed, mut new) = (
+            "insert into later default values",
+            login("shop_worker").await,
+        );
+        assert_eq!(
+            [
+                sqlstate(&web, unclaimed).await,
+                sqlstate(&new, unclaimed).await
+            ],
+            ["ok", "FL001"]
+        );
+        assert!(
+            hold(&mut old, &lab, "1").await.is_err(),
+            "the last step must wait for the old replicas"
+        );
+
+        // To go back, list both roles again.
         run(&add_role).await;
+        for replica in [&mut old, &mut new] {
+            let fence = hold(replica, &lab, "1").await.unwrap();
+            write(replica, &fence).await.unwrap();
+        }
+    }
 
-        // At start-up, a migration tool can take its lock as either role, and migrate only as the previous one.
-        assert_eq!(sqlstate(&new, "insert into databasechangeloglock values (1)").await, "ok");
-        let migration = "alter table invoices add note text; update invoices set note = ''; create table later (id serial)";
-        assert_eq!([sqlstate(&new, migration).await, sqlstate(&web, migration).await], ["42501", "ok"]);
+    /// Follows the guide in its own order: the application has its guard and its holds before there is an operator.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_operator_adopts_the_guard_of_a_migration_without_a_failed_job() {
+        let lab = Lab::new().await;
+        let server = shop_server("migration").await;
+        let login = async || connect(&server.url("shop", "shop")).await;
+        let mut worker = login().await;
+        worker
+            .batch_execute("create table invoices (id serial)")
+            .await
+            .unwrap();
 
-        // Old and new replicas refuse each other's stale writes.
-        let first = hold(&mut old, &lab, "1").await.unwrap();
-        let second = hold(&mut new, &lab, "1").await.unwrap();
-        assert!(matches!(write(&mut old, &first).await, Err(FenceError::LostOwnership(_))));
-        write(&mut new, &second).await.unwrap();
-        hold(&mut old, &lab, "1").await.unwrap();
-        assert!(matches!(write(&mut new, &second).await, Err(FenceError::LostOwnership(_))));
-    })
-    .await;
+        let name = format!("{}/shop", lab.namespace);
+        postgres::install(&worker, &name, None).await.unwrap();
+        let former = hold(&mut worker, &lab, "long").await.unwrap();
+        let owner = hold(&mut worker, &lab, "long").await.unwrap();
 
-    with_jobs(&lab, login("shop_worker").await, "new", async {
-        run(&remove_role).await;
-        until_verdict(&lab, Verdict::Enforced, Fenced::Yes).await;
-    })
-    .await;
-    let (unclaimed, mut new) = (
-        "insert into later default values",
-        login("shop_worker").await,
-    );
-    assert_eq!(
-        [
-            sqlstate(&web, unclaimed).await,
-            sqlstate(&new, unclaimed).await
-        ],
-        ["ok", "FL001"]
-    );
-    assert!(
-        hold(&mut old, &lab, "1").await.is_err(),
-        "the last step must wait for the old replicas"
-    );
+        let _operator = lab.operator_with_short_timers().await;
+        let mut shell = Shell::new(&lab);
+        shell.variables = vec![("FENCEDLOCK_DATABASE_URL", server.url("postgres", "shop"))];
+        fs::write(shell.path("job.py"), JOB_WITH_LOCK).unwrap();
+        let [_, database, hand_over, declare] =
+            generate_files(&shell, &lab, "").blocks("4. Let the operator prove it");
+        shell.run(&database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port)));
+        let (apply, status) = declare.split_once("fencedlock status").unwrap();
 
-    // To go back, list both roles again.
-    run(&add_role).await;
-    for replica in [&mut old, &mut new] {
-        let fence = hold(replica, &lab, "1").await.unwrap();
-        write(replica, &fence).await.unwrap();
+        with_jobs(&lab, login().await, "short", async {
+            run_beside_jobs(&shell, &hand_over).await;
+            run_beside_jobs(&shell, apply).await;
+            until_verdict(&lab, Verdict::RiskAccepted, Fenced::Partly).await;
+        })
+        .await;
+
+        let printed = shell.run(&format!("fencedlock status{status}"));
+        assert!(printed.contains("RiskAccepted"), "{printed}");
+        postgres::install(&worker, &name, None).await.unwrap();
+        write(&mut worker, &owner).await.unwrap();
+        let refusal = write(&mut worker, &former).await;
+        assert!(
+            matches!(refusal, Err(FenceError::LostOwnership { .. })),
+            "{refusal:?}"
+        );
     }
 }

@@ -191,231 +191,6 @@ const OWN_OBJECTS: [(&str, &str); 5] = [
     ("system:kube-controller-manager", "configmaps"),
 ];
 
-/// Detects a Kubernetes version that gives a component new write permissions.
-#[tokio::test]
-async fn cluster_components_are_exempt_only_where_they_may_write() {
-    let plane = start_guarded_plane("rights").for_this_test();
-    let objects = ObjectFixture::on(plane).await;
-    let namespace = objects.lab.namespace.clone();
-    let group_of = |version: &str| {
-        version
-            .split_once('/')
-            .map_or_else(String::new, |(group, _)| group.to_owned())
-    };
-    let mut items = Vec::new();
-    let mut targets = Vec::new();
-    for (version, kind, plural, fields) in kinds() {
-        let mut object = fields;
-        object["apiVersion"] = version.into();
-        object["kind"] = kind.into();
-        object["metadata"] = json!({"name": "written", "labels": {"guarded": "yes"}});
-        items.push(object);
-        let group = group_of(version);
-        let resource = if group.is_empty() {
-            plural.to_owned()
-        } else {
-            format!("{plural}.{group}")
-        };
-        if plural != "configmaps" {
-            objects.grant_to_operator(&resource, &["get", "list", "patch"]);
-        }
-        targets.push(json!({"group": group, "resource": plural, "selector": "guarded=yes"}));
-    }
-    plane.kubectl(
-        &["apply", "-n", &namespace, "-f", "-"],
-        &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
-    );
-    // RoleBindings get the fence like other objects, subject to RBAC's escalation check.
-    let backend = objects.backend(
-        json!({"claim": "PodIdentity", "targets": targets}),
-        GuardMode::Enforce,
-    );
-    assert_eq!(
-        backend
-            .activate_now(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
-            .await,
-        Ok(Activation::Activated)
-    );
-
-    let read = |what: &str| -> Value {
-        serde_json::from_str(&plane.kubectl(&["get", what, "-o", "json"], "")).unwrap()
-    };
-    let roles = read("clusterroles");
-    let bindings = read("clusterrolebindings");
-    let has = |rule: &Value, field: &str, expected: &str| {
-        rule[field]
-            .as_array()
-            .is_some_and(|all| all.iter().any(|item| item == expected))
-    };
-    let mut tried = BTreeSet::new();
-    // These writers are authorized outside RBAC: by the Node authorizer, or as members of `system:masters`.
-    let mut writes = vec![
-        (
-            "system:node:node-1".to_owned(),
-            "persistentvolumeclaims/status",
-        ),
-        ("system:apiserver".to_owned(), "poddisruptionbudgets/status"),
-        ("system:apiserver".to_owned(), "resourcequotas/status"),
-    ];
-    for binding in bindings["items"].as_array().unwrap() {
-        let name = binding["metadata"]["name"].as_str().unwrap();
-        if !name.starts_with("system:controller:")
-            && ![
-                "system:kube-scheduler",
-                "system:kube-controller-manager",
-                "system:volume-scheduler",
-            ]
-            .contains(&name)
-        {
-            continue;
-        }
-        let role = roles["items"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|role| role["metadata"]["name"] == binding["roleRef"]["name"])
-            .unwrap();
-        let subject = &binding["subjects"][0];
-        let user = match subject["kind"].as_str() {
-            Some("ServiceAccount") => {
-                format!(
-                    "system:serviceaccount:kube-system:{}",
-                    subject["name"].as_str().unwrap()
-                )
-            }
-            _ => subject["name"].as_str().unwrap().to_owned(),
-        };
-        for rule in role["rules"].as_array().unwrap() {
-            for (version, _, plural, _) in kinds() {
-                let is_write = has(rule, "verbs", "update") || has(rule, "verbs", "patch");
-                for resource in [plural.to_owned(), format!("{plural}/status")] {
-                    if is_write
-                        && has(rule, "apiGroups", &group_of(version))
-                        && has(rule, "resources", &resource)
-                    {
-                        writes.push((user.clone(), Box::leak(resource.into_boxed_str())));
-                    }
-                }
-            }
-        }
-    }
-    let mut wrong = Vec::new();
-    for (user, resource) in writes {
-        if !tried.insert((user.clone(), resource)) {
-            continue;
-        }
-        let (plural, status) = resource
-            .split_once('/')
-            .map_or((resource, ""), |(plural, _)| (plural, "/status"));
-        let (version, ..) = kinds()
-            .into_iter()
-            .find(|(_, _, of, _)| *of == plural)
-            .unwrap();
-        let api = if version == "v1" {
-            "/api/v1".to_owned()
-        } else {
-            format!("/apis/{version}")
-        };
-        let path = format!("{api}/namespaces/{namespace}/{plural}/written{status}?dryRun=All");
-        // Membership of `system:masters` skips authorization, so only admission is tested.
-        let mut groups = vec!["system:masters"];
-        if user.starts_with("system:node:") {
-            groups.push("system:nodes");
-        }
-        let requester = Requester::impersonating(plane, &user, &groups).await;
-        let reply = requester
-            .merge(
-                &path,
-                json!({"metadata": {"annotations": {"written-by": user}}}),
-            )
-            .await;
-        let is_own = OWN_OBJECTS.contains(&(user.as_str(), plural));
-        if (reply.status == 200) == is_own {
-            wrong.push(format!(
-                "{user} {resource}: {} {}",
-                reply.status, reply.message
-            ));
-        }
-    }
-    assert!(
-        wrong.is_empty() && tried.len() > 20,
-        "{} tried; {wrong:#?}",
-        tried.len()
-    );
-    // An exemption covers one kind, and only its status if the component writes nothing else.
-    for (user, path) in [
-        (
-            "system:kube-scheduler",
-            "api/v1/namespaces/{}/configmaps/written",
-        ),
-        (
-            "system:apiserver",
-            "api/v1/namespaces/{}/resourcequotas/written",
-        ),
-        (
-            "system:node:node-1",
-            "api/v1/namespaces/{}/persistentvolumeclaims/written",
-        ),
-        (
-            "system:serviceaccount:kube-system:deployment-controller",
-            "apis/apps/v1/namespaces/{}/statefulsets/written",
-        ),
-    ] {
-        let requester =
-            Requester::impersonating(plane, user, &["system:masters", "system:nodes"]).await;
-        let reply = requester
-            .send(
-                "DELETE",
-                &format!("/{}?dryRun=All", path.replace("{}", &namespace)),
-                JSON,
-                &Value::Null,
-            )
-            .await;
-        assert!(
-            reply.status == 403 && reply.message.contains("belongs to worker-a"),
-            "{user} {path}: {reply:?}"
-        );
-    }
-    // A fence from an earlier version exempts fewer components, so evictions fail. It is rewritten for the
-    // same owner.
-    let budget = format!("/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/written");
-    let fewer = json!({"metadata": {"annotations": {"fencedlock.dev/status-writers": ""}}});
-    assert_eq!(
-        Requester::new(objects.operator.clone())
-            .merge(&budget, fewer)
-            .await
-            .status,
-        200
-    );
-    let evicts = async |n: u8| {
-        let server = Requester::impersonating(plane, "system:apiserver", &["system:masters"]).await;
-        server
-            .merge(
-                &format!("{budget}/status?dryRun=All"),
-                json!({"status": {"disruptionsAllowed": n}}),
-            )
-            .await
-            .status
-    };
-    assert_eq!(evicts(1).await, 403);
-    let examined = backend
-        .examine_now(&ExamineRequest {
-            is_activated: true,
-            ..ExamineRequest::default()
-        })
-        .await
-        .unwrap();
-    assert!(
-        !examined
-            .bypasses()
-            .iter()
-            .any(|bypass| bypass.message.contains("bypassed the guard")),
-        "{:?}",
-        examined.bypasses()
-    );
-    assert_eq!(evicts(2).await, 200);
-}
-
 /// Each section covers a write to guarded objects by a Kubernetes controller or the API server.
 #[tokio::test]
 #[ignore = "needs kube-controller-manager: make test-cluster VARIANT=controllers"]
@@ -775,4 +550,234 @@ async fn kubernetes_own_controllers_keep_working() {
     );
     until("persistentvolumeclaim/data-kept-0", "delete");
     plane.kubectl(&["delete", "namespace", &namespace, "--timeout=120s"], "");
+}
+
+mod extended {
+    use super::*;
+
+    /// Detects a Kubernetes version that gives a component new write permissions.
+    #[tokio::test]
+    async fn cluster_components_are_exempt_only_where_they_may_write() {
+        let plane = start_guarded_plane("rights").for_this_test();
+        let objects = ObjectFixture::on(plane).await;
+        let namespace = objects.lab.namespace.clone();
+        let group_of = |version: &str| {
+            version
+                .split_once('/')
+                .map_or_else(String::new, |(group, _)| group.to_owned())
+        };
+        let mut items = Vec::new();
+        let mut targets = Vec::new();
+        for (version, kind, plural, fields) in kinds() {
+            let mut object = fields;
+            object["apiVersion"] = version.into();
+            object["kind"] = kind.into();
+            object["metadata"] = json!({"name": "written", "labels": {"guarded": "yes"}});
+            items.push(object);
+            let group = group_of(version);
+            let resource = if group.is_empty() {
+                plural.to_owned()
+            } else {
+                format!("{plural}.{group}")
+            };
+            if plural != "configmaps" {
+                objects.grant_to_operator(&resource, &["get", "list", "patch"]);
+            }
+            targets.push(json!({"group": group, "resource": plural, "selector": "guarded=yes"}));
+        }
+        plane.kubectl(
+            &["apply", "-n", &namespace, "-f", "-"],
+            &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
+        );
+        // RoleBindings get the fence like other objects, subject to RBAC's escalation check.
+        let backend = objects.backend(
+            json!({"claim": "PodIdentity", "targets": targets}),
+            GuardMode::Enforce,
+        );
+        assert_eq!(
+            backend
+                .activate_now(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
+                .await,
+            Ok(Activation::Activated)
+        );
+
+        let read = |what: &str| -> Value {
+            serde_json::from_str(&plane.kubectl(&["get", what, "-o", "json"], "")).unwrap()
+        };
+        let roles = read("clusterroles");
+        let bindings = read("clusterrolebindings");
+        let has = |rule: &Value, field: &str, expected: &str| {
+            rule[field]
+                .as_array()
+                .is_some_and(|all| all.iter().any(|item| item == expected))
+        };
+        let mut tried = BTreeSet::new();
+        // These writers are authorized outside RBAC: by the Node authorizer, or as members of `system:masters`.
+        let mut writes = vec![
+            (
+                "system:node:node-1".to_owned(),
+                "persistentvolumeclaims/status",
+            ),
+            ("system:apiserver".to_owned(), "poddisruptionbudgets/status"),
+            ("system:apiserver".to_owned(), "resourcequotas/status"),
+        ];
+        for binding in bindings["items"].as_array().unwrap() {
+            let name = binding["metadata"]["name"].as_str().unwrap();
+            if !name.starts_with("system:controller:")
+                && ![
+                    "system:kube-scheduler",
+                    "system:kube-controller-manager",
+                    "system:volume-scheduler",
+                ]
+                .contains(&name)
+            {
+                continue;
+            }
+            let role = roles["items"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .find(|role| role["metadata"]["name"] == binding["roleRef"]["name"])
+                .unwrap();
+            let subject = &binding["subjects"][0];
+            let user = match subject["kind"].as_str() {
+                Some("ServiceAccount") => {
+                    format!(
+                        "system:serviceaccount:kube-system:{}",
+                        subject["name"].as_str().unwrap()
+                    )
+                }
+                _ => subject["name"].as_str().unwrap().to_owned(),
+            };
+            for rule in role["rules"].as_array().unwrap() {
+                for (version, _, plural, _) in kinds() {
+                    let is_write = has(rule, "verbs", "update") || has(rule, "verbs", "patch");
+                    for resource in [plural.to_owned(), format!("{plural}/status")] {
+                        if is_write
+                            && has(rule, "apiGroups", &group_of(version))
+                            && has(rule, "resources", &resource)
+                        {
+                            writes.push((user.clone(), Box::leak(resource.into_boxed_str())));
+                        }
+                    }
+                }
+            }
+        }
+        let mut wrong = Vec::new();
+        for (user, resource) in writes {
+            if !tried.insert((user.clone(), resource)) {
+                continue;
+            }
+            let (plural, status) = resource
+                .split_once('/')
+                .map_or((resource, ""), |(plural, _)| (plural, "/status"));
+            let (version, ..) = kinds()
+                .into_iter()
+                .find(|(_, _, of, _)| *of == plural)
+                .unwrap();
+            let api = if version == "v1" {
+                "/api/v1".to_owned()
+            } else {
+                format!("/apis/{version}")
+            };
+            let path = format!("{api}/namespaces/{namespace}/{plural}/written{status}?dryRun=All");
+            // Membership of `system:masters` skips authorization, so only admission is tested.
+            let mut groups = vec!["system:masters"];
+            if user.starts_with("system:node:") {
+                groups.push("system:nodes");
+            }
+            let requester = Requester::impersonating(plane, &user, &groups).await;
+            let reply = requester
+                .merge(
+                    &path,
+                    json!({"metadata": {"annotations": {"written-by": user}}}),
+                )
+                .await;
+            let is_own = OWN_OBJECTS.contains(&(user.as_str(), plural));
+            if (reply.status == 200) == is_own {
+                wrong.push(format!(
+                    "{user} {resource}: {} {}",
+                    reply.status, reply.message
+                ));
+            }
+        }
+        assert!(
+            wrong.is_empty() && tried.len() > 20,
+            "{} tried; {wrong:#?}",
+            tried.len()
+        );
+        // An exemption covers one kind, and only its status if the component writes nothing else.
+        for (user, path) in [
+            (
+                "system:kube-scheduler",
+                "api/v1/namespaces/{}/configmaps/written",
+            ),
+            (
+                "system:apiserver",
+                "api/v1/namespaces/{}/resourcequotas/written",
+            ),
+            (
+                "system:node:node-1",
+                "api/v1/namespaces/{}/persistentvolumeclaims/written",
+            ),
+            (
+                "system:serviceaccount:kube-system:deployment-controller",
+                "apis/apps/v1/namespaces/{}/statefulsets/written",
+            ),
+        ] {
+            let requester =
+                Requester::impersonating(plane, user, &["system:masters", "system:nodes"]).await;
+            let reply = requester
+                .send(
+                    "DELETE",
+                    &format!("/{}?dryRun=All", path.replace("{}", &namespace)),
+                    JSON,
+                    &Value::Null,
+                )
+                .await;
+            assert!(
+                reply.status == 403 && reply.message.contains("belongs to worker-a"),
+                "{user} {path}: {reply:?}"
+            );
+        }
+        // A fence from an earlier version exempts fewer components, so evictions fail. It is rewritten for the
+        // same owner.
+        let budget = format!("/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/written");
+        let fewer = json!({"metadata": {"annotations": {"fencedlock.dev/status-writers": ""}}});
+        assert_eq!(
+            Requester::new(objects.operator.clone())
+                .merge(&budget, fewer)
+                .await
+                .status,
+            200
+        );
+        let evicts = async |n: u8| {
+            let server =
+                Requester::impersonating(plane, "system:apiserver", &["system:masters"]).await;
+            server
+                .merge(
+                    &format!("{budget}/status?dryRun=All"),
+                    json!({"status": {"disruptionsAllowed": n}}),
+                )
+                .await
+                .status
+        };
+        assert_eq!(evicts(1).await, 403);
+        let examined = backend
+            .examine_now(&ExamineRequest {
+                is_activated: true,
+                ..ExamineRequest::default()
+            })
+            .await
+            .unwrap();
+        assert!(
+            !examined
+                .bypasses()
+                .iter()
+                .any(|bypass| bypass.message.contains("bypassed the guard")),
+            "{:?}",
+            examined.bypasses()
+        );
+        assert_eq!(evicts(2).await, 200);
+    }
 }

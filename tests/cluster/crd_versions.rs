@@ -76,55 +76,59 @@ async fn until_enforced(lab: &Lab, epoch: u64, holder: &str) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_operator_waits_under_an_older_crd_and_works_under_a_newer_one() {
-    let plane = ControlPlane::start("crd-versions").for_this_test();
-    plane.install_crds();
-    let lab = Lab::on(plane).await;
-    apply_crd(&lab, older);
-    until_checked(&lab, &[OUTDATED]).await;
+mod extended {
+    use super::*;
 
-    lab.declare_boundary("db", memory_boundary("db")).await;
-    lab.declare_spec("a", critical_lock()).await;
-    let lease = lab.lease("a");
-    lease.put(Some("x"), Some(0), acquired_at(0)).await;
-    let backends = Arc::new(MemoryBackends::default());
-    let settings = election::settings(&lab, "one");
-    let elected =
-        lab.operator_with_settings(lab.operator_client().await, settings, backends.clone());
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_operator_waits_under_an_older_crd_and_works_under_a_newer_one() {
+        let plane = ControlPlane::start("crd-versions").for_this_test();
+        plane.install_crds();
+        let lab = Lab::on(plane).await;
+        apply_crd(&lab, older);
+        until_checked(&lab, &[OUTDATED]).await;
 
-    // It writes no status, and leaves the election to the pods of the former version.
-    until_waiting(&elected).await;
-    assert_eq!(elected.reconciles_of(&lab, "a"), 0);
-    let lock = lab.locks().get("a").await.unwrap().status;
-    let boundary = lab.boundaries().get("db").await.unwrap().status;
-    assert_eq!(lock.and_then(|status| status.observed_generation), None);
-    assert_eq!(boundary.and_then(|status| status.observed_generation), None);
-    let leases = lab.lease("fencedlock-operator").api;
-    assert_eq!(leases.get_opt("fencedlock-operator").await.unwrap(), None);
+        lab.declare_boundary("db", memory_boundary("db")).await;
+        lab.declare_spec("a", critical_lock()).await;
+        let lease = lab.lease("a");
+        lease.put(Some("x"), Some(0), acquired_at(0)).await;
+        let backends = Arc::new(MemoryBackends::default());
+        let settings = election::settings(&lab, "one");
+        let elected =
+            lab.operator_with_settings(lab.operator_client().await, settings, backends.clone());
 
-    apply_crd(&lab, |_| ());
-    until_enforced(&lab, 1, "x").await;
-    serving::until(&elected, "/readyz", |code, _| code == 200).await;
+        // It writes no status, and leaves the election to the pods of the former version.
+        until_waiting(&elected).await;
+        assert_eq!(elected.reconciles_of(&lab, "a"), 0);
+        let lock = lab.locks().get("a").await.unwrap().status;
+        let boundary = lab.boundaries().get("db").await.unwrap().status;
+        assert_eq!(lock.and_then(|status| status.observed_generation), None);
+        assert_eq!(boundary.and_then(|status| status.observed_generation), None);
+        let leases = lab.lease("fencedlock-operator").api;
+        assert_eq!(leases.get_opt("fencedlock-operator").await.unwrap(), None);
 
-    // A rollback of the chart replaces the CRD under the leader, which then releases its Lease.
-    apply_crd(&lab, older);
-    until_waiting(&elected).await;
-    eventually("the release of the election's Lease", async || {
-        let spec = leases.get("fencedlock-operator").await.unwrap().spec;
-        spec.unwrap().holder_identity.unwrap_or_default().is_empty()
-    })
-    .await;
-    elected.stop().await;
+        apply_crd(&lab, |_| ());
+        until_enforced(&lab, 1, "x").await;
+        serving::until(&elected, "/readyz", |code, _| code == 200).await;
 
-    // An operator without an election waits too.
-    lease.put(Some("y"), Some(1), acquired_at(1)).await;
-    let alone = lab.operator_with(&[&lab.namespace], backends).await;
-    until_waiting(&alone).await;
-    assert_eq!(alone.reconciles_of(&lab, "a"), 0);
+        // A rollback of the chart replaces the CRD under the leader, which then releases its Lease.
+        apply_crd(&lab, older);
+        until_waiting(&elected).await;
+        eventually("the release of the election's Lease", async || {
+            let spec = leases.get("fencedlock-operator").await.unwrap().spec;
+            spec.unwrap().holder_identity.unwrap_or_default().is_empty()
+        })
+        .await;
+        elected.stop().await;
 
-    apply_crd(&lab, newer);
-    until_enforced(&lab, 2, "y").await;
-    serving::until(&alone, "/readyz", |code, _| code == 200).await;
-    until_checked(&lab, &[]).await;
+        // An operator without an election waits too.
+        lease.put(Some("y"), Some(1), acquired_at(1)).await;
+        let alone = lab.operator_with(&[&lab.namespace], backends).await;
+        until_waiting(&alone).await;
+        assert_eq!(alone.reconciles_of(&lab, "a"), 0);
+
+        apply_crd(&lab, newer);
+        until_enforced(&lab, 2, "y").await;
+        serving::until(&alone, "/readyz", |code, _| code == 200).await;
+        until_checked(&lab, &[]).await;
+    }
 }

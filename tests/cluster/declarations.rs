@@ -222,95 +222,6 @@ async fn settled_locks(lab: &Lab, shell: &Shell<'_>) -> BTreeMap<String, Value> 
     .await
 }
 
-/// The stores are in memory, and pass every proof. The guides' tests set up the real ones.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_printed_fixes_lead_every_kind_of_lock_to_compliance() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let (shell, cells) = (Shell::new(lab), Cell::all());
-    for cell in &cells {
-        lab.declare_spec(&cell.name, cell.lock()).await;
-        lab.declare_boundary(&cell.name, cell.boundary()).await;
-        if ["Kubernetes", "ServiceAccount"].contains(&cell.store) {
-            // The API server has a fence only once the lock has had an owner.
-            fixture.create_account(&cell.name);
-            fixture.pod_of(&cell.name, &cell.name).await;
-            lab.lease(&cell.name)
-                .put(Some(&cell.name), Some(0), acquired_at(0))
-                .await;
-        }
-    }
-    let backends = Arc::new(MemoryBackends::default());
-    let _operator = lab.operator_with(&[&lab.namespace], backends).await;
-
-    let mut locks = settled_locks(lab, &shell).await;
-    for _ in 0..MAX_ROUNDS {
-        for cell in &cells {
-            let status = &locks[&cell.name]["status"];
-            if status["verdict"] != cell.expected().0 {
-                cell.follow_advice(lab, status).await;
-            }
-        }
-        locks = settled_locks(lab, &shell).await;
-    }
-
-    let table = shell.run(&format!("kubectl get fl -n {}", lab.namespace));
-    for cell in &cells {
-        let row = table
-            .lines()
-            .map(|line| line.split_whitespace().collect::<Vec<_>>())
-            .find(|row| row[0] == cell.name)
-            .unwrap();
-        let (verdict, fenced) = cell.expected();
-        assert_eq!(
-            (row[2], fenced.map(|_| row[3])),
-            (verdict, fenced),
-            "{}",
-            locks[&cell.name]
-        );
-
-        if verdict == "Unproven" {
-            assert_eq!(locks[&cell.name]["status"]["reason"], "ProofPending");
-        }
-
-        // Only a comparison of epochs may ask for another coordinator.
-        let is_unchanged = locks[&cell.name]["metadata"]["generation"] == 1;
-        match cell.store {
-            "Mail" | "OwnerId" | "Version" => assert!(is_unchanged, "{}", cell.name),
-            "Epoch" if cell.class == CRITICAL => {
-                assert_eq!(
-                    is_unchanged,
-                    ["Lease", "Ordered"].contains(&cell.coordinator),
-                    "{}",
-                    cell.name
-                );
-            }
-            _ => {}
-        }
-    }
-
-    // A store in memory gives the stronger contract, so only the audit of the manifests asks for this.
-    let audit = format!(
-        "kubectl get fl,wb -n {} -o yaml | fencedlock audit -",
-        lab.namespace
-    );
-    shell.assert_fails(&audit, "set spec.contract to AfterAcceptance");
-    for cell in cells.iter().filter(|cell| cell.store == "Conditional") {
-        let patch = Patch::Merge(json!({"spec": {"contract": "AfterAcceptance"}}));
-        lab.locks()
-            .patch(&cell.name, &PatchParams::default(), &patch)
-            .await
-            .unwrap();
-    }
-    shell.run(&audit);
-
-    let declared = locks["c-ordered-epoch"]["status"].to_string();
-    assert!(
-        declared.contains("has not tested") && !declared.contains("cannot refuse"),
-        "{declared}"
-    );
-}
-
 #[tokio::test]
 async fn an_efficiency_only_lock_needs_only_its_system_and_gets_no_advice() {
     let lab = Lab::new().await;
@@ -338,5 +249,98 @@ async fn kubectl_explain_marks_the_advanced_fields() {
             .plane
             .kubectl(&["explain", &format!("fencedlock.spec.{field}")], "");
         assert_eq!(text.contains("Advanced."), is_advanced, "{text}");
+    }
+}
+
+mod extended {
+    use super::*;
+
+    /// The stores are in memory, and pass every proof. The guides' tests set up the real ones.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_printed_fixes_lead_every_kind_of_lock_to_compliance() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let (shell, cells) = (Shell::new(lab), Cell::all());
+        for cell in &cells {
+            lab.declare_spec(&cell.name, cell.lock()).await;
+            lab.declare_boundary(&cell.name, cell.boundary()).await;
+            if ["Kubernetes", "ServiceAccount"].contains(&cell.store) {
+                // The API server has a fence only once the lock has had an owner.
+                fixture.create_account(&cell.name);
+                fixture.pod_of(&cell.name, &cell.name).await;
+                lab.lease(&cell.name)
+                    .put(Some(&cell.name), Some(0), acquired_at(0))
+                    .await;
+            }
+        }
+        let backends = Arc::new(MemoryBackends::default());
+        let _operator = lab.operator_with(&[&lab.namespace], backends).await;
+
+        let mut locks = settled_locks(lab, &shell).await;
+        for _ in 0..MAX_ROUNDS {
+            for cell in &cells {
+                let status = &locks[&cell.name]["status"];
+                if status["verdict"] != cell.expected().0 {
+                    cell.follow_advice(lab, status).await;
+                }
+            }
+            locks = settled_locks(lab, &shell).await;
+        }
+
+        let table = shell.run(&format!("kubectl get fl -n {}", lab.namespace));
+        for cell in &cells {
+            let row = table
+                .lines()
+                .map(|line| line.split_whitespace().collect::<Vec<_>>())
+                .find(|row| row[0] == cell.name)
+                .unwrap();
+            let (verdict, fenced) = cell.expected();
+            assert_eq!(
+                (row[2], fenced.map(|_| row[3])),
+                (verdict, fenced),
+                "{}",
+                locks[&cell.name]
+            );
+
+            if verdict == "Unproven" {
+                assert_eq!(locks[&cell.name]["status"]["reason"], "ProofPending");
+            }
+
+            // Only a comparison of epochs may ask for another coordinator.
+            let is_unchanged = locks[&cell.name]["metadata"]["generation"] == 1;
+            match cell.store {
+                "Mail" | "OwnerId" | "Version" => assert!(is_unchanged, "{}", cell.name),
+                "Epoch" if cell.class == CRITICAL => {
+                    assert_eq!(
+                        is_unchanged,
+                        ["Lease", "Ordered"].contains(&cell.coordinator),
+                        "{}",
+                        cell.name
+                    );
+                }
+                _ => {}
+            }
+        }
+
+        // A store in memory gives the stronger contract, so only the audit of the manifests asks for this.
+        let audit = format!(
+            "kubectl get fl,wb -n {} -o yaml | fencedlock audit -",
+            lab.namespace
+        );
+        shell.assert_fails(&audit, "set spec.contract to AfterAcceptance");
+        for cell in cells.iter().filter(|cell| cell.store == "Conditional") {
+            let patch = Patch::Merge(json!({"spec": {"contract": "AfterAcceptance"}}));
+            lab.locks()
+                .patch(&cell.name, &PatchParams::default(), &patch)
+                .await
+                .unwrap();
+        }
+        shell.run(&audit);
+
+        let declared = locks["c-ordered-epoch"]["status"].to_string();
+        assert!(
+            declared.contains("has not tested") && !declared.contains("cannot refuse"),
+            "{declared}"
+        );
     }
 }

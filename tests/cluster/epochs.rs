@@ -525,138 +525,6 @@ async fn corrupt_reservation_stops_minting_until_repaired() {
 
 const UID: &str = "00000000-0000-0000-0000-000000000000";
 
-/// The namespace has as many reservations as an older operator could store. Existing and new locks keep
-/// working, and that operator would repeat no epoch afterwards.
-#[tokio::test]
-async fn full_reservation_overflows_into_more_configmaps() {
-    let lab = Lab::new().await;
-    let maps = Api::<ConfigMap>::namespaced(lab.admin.clone(), &lab.namespace);
-    let full = |names: usize| {
-        let entry = |n| {
-            (
-                format!("a-lock-of-ordinary-length-{n:05}"),
-                format!("1000 {}", UID),
-            )
-        };
-        let mut data: BTreeMap<_, _> = (0..names).map(entry).collect();
-        data.insert("old".into(), format!("1000 {}", UID));
-        ConfigMap {
-            data: Some(data),
-            ..reserve::empty_config_map("fencedlock-epochs")
-        }
-    };
-    maps.create(&PostParams::default(), &full(0)).await.unwrap();
-    let mut taken = 0;
-    let mut refused = 40_000;
-    while taken + 1 < refused {
-        let names = usize::midpoint(taken, refused);
-        match maps
-            .replace("fencedlock-epochs", &PostParams::default(), &full(names))
-            .await
-        {
-            Ok(_) => taken = names,
-            Err(_) => refused = names,
-        }
-    }
-    assert!(taken > 10_000, "{taken} names");
-
-    let operator = lab.operator().await;
-    for (name, epoch) in [("new", 1), ("old", 1_001)] {
-        lab.declare(name, "CorrectnessCritical").await;
-        lab.lease(name)
-            .put(Some("x"), Some(0), acquired_at(0))
-            .await;
-        lab.until_active(name, epoch, "x").await;
-    }
-    let mut first = maps.get("fencedlock-epochs").await.unwrap();
-    assert_eq!(
-        (first.immutable, first.data.as_ref().unwrap().len()),
-        (Some(true), taken + 1),
-        "nothing is lost"
-    );
-    first
-        .data
-        .as_mut()
-        .unwrap()
-        .insert("new".into(), format!("1000 {}", UID));
-    let older = maps
-        .replace("fencedlock-epochs", &PostParams::default(), &first)
-        .await
-        .unwrap_err()
-        .to_string();
-    assert!(
-        older.contains("immutable"),
-        "an older operator cannot reserve epochs: {older}"
-    );
-
-    lab.locks()
-        .delete("new", &DeleteParams::default())
-        .await
-        .unwrap();
-    lab.declare("new", "CorrectnessCritical").await;
-    lab.until_active("new", 1_001, "x").await;
-
-    // A warning comes early. Once the ConfigMap is full, only names that are new to it wait.
-    let names_in_shard = |shard: &str| {
-        (0..)
-            .map(|n| format!("n-{n}"))
-            .filter(|name| reserve::overflow_name(name) == shard)
-            .take(2)
-            .collect::<Vec<_>>()
-    };
-    let shard = reserve::overflow_name("new");
-    let [early, late] = &names_in_shard(&shard)[..] else {
-        panic!("two names")
-    };
-    let fill = async |percent: usize| {
-        let filler = json!({"data": {"filler": "x".repeat((1 << 20) * percent / 100)}});
-        maps.patch(&shard, &PatchParams::default(), &Patch::Merge(filler))
-            .await
-            .unwrap();
-    };
-    fill(80).await;
-    lab.declare(early, "CorrectnessCritical").await;
-    lab.lease(early)
-        .put(Some("x"), Some(0), acquired_at(0))
-        .await;
-    lab.until_active(early, 1, "x").await;
-    let note = lab.until_event("ReservationsFillUp", early).await;
-    assert!(note.contains(&shard) && note.contains("80 %"), "{note}");
-    let metrics = get(&operator, "/metrics").await.1;
-    let used = metrics
-        .lines()
-        .find_map(|line| line.strip_prefix("fencedlock_reservations_used_ratio "))
-        .unwrap();
-    assert!(used.parse::<f64>().unwrap() > 0.8, "{used}");
-    fill(99).await;
-    let entry = format!("1000 {}", UID).repeat(400);
-    maps.patch(
-        &shard,
-        &PatchParams::default(),
-        &Patch::Merge(json!({"data": {"more": &entry[..10_400]}})),
-    )
-    .await
-    .unwrap();
-    lab.declare(late, "CorrectnessCritical").await;
-    lab.lease(late)
-        .put(Some("x"), Some(0), acquired_at(0))
-        .await;
-    let refused = lab
-        .until_condition(late, on::EPOCH_ACTIVE, "False", "ReservationUnreadable")
-        .await;
-    assert!(
-        refused.message.contains(&shard) && refused.message.contains("is full"),
-        "{}",
-        refused.message
-    );
-    lab.locks()
-        .delete("new", &DeleteParams::default())
-        .await
-        .unwrap();
-    lab.declare("new", "CorrectnessCritical").await;
-    lab.until_active("new", 2_001, "x").await;
-}
-
 /// The newer of two locks on one Lease gets no grant until the older one is deleted.
 #[tokio::test]
 async fn older_of_two_locks_on_one_lease_wins() {
@@ -695,4 +563,140 @@ async fn older_of_two_locks_on_one_lease_wins() {
         .unwrap();
     let second: FencedLock = lab.until_active("b-second", 1, "x").await;
     assert_eq!(condition(&second, on::READY).status, "True");
+}
+
+mod extended {
+    use super::*;
+
+    /// The namespace has as many reservations as an older operator could store. Existing and new locks keep
+    /// working, and that operator would repeat no epoch afterwards.
+    #[tokio::test]
+    async fn full_reservation_overflows_into_more_configmaps() {
+        let lab = Lab::new().await;
+        let maps = Api::<ConfigMap>::namespaced(lab.admin.clone(), &lab.namespace);
+        let full = |names: usize| {
+            let entry = |n| {
+                (
+                    format!("a-lock-of-ordinary-length-{n:05}"),
+                    format!("1000 {}", UID),
+                )
+            };
+            let mut data: BTreeMap<_, _> = (0..names).map(entry).collect();
+            data.insert("old".into(), format!("1000 {}", UID));
+            ConfigMap {
+                data: Some(data),
+                ..reserve::empty_config_map("fencedlock-epochs")
+            }
+        };
+        maps.create(&PostParams::default(), &full(0)).await.unwrap();
+        let mut taken = 0;
+        let mut refused = 40_000;
+        while taken + 1 < refused {
+            let names = usize::midpoint(taken, refused);
+            match maps
+                .replace("fencedlock-epochs", &PostParams::default(), &full(names))
+                .await
+            {
+                Ok(_) => taken = names,
+                Err(_) => refused = names,
+            }
+        }
+        assert!(taken > 10_000, "{taken} names");
+
+        let operator = lab.operator().await;
+        for (name, epoch) in [("new", 1), ("old", 1_001)] {
+            lab.declare(name, "CorrectnessCritical").await;
+            lab.lease(name)
+                .put(Some("x"), Some(0), acquired_at(0))
+                .await;
+            lab.until_active(name, epoch, "x").await;
+        }
+        let mut first = maps.get("fencedlock-epochs").await.unwrap();
+        assert_eq!(
+            (first.immutable, first.data.as_ref().unwrap().len()),
+            (Some(true), taken + 1),
+            "nothing is lost"
+        );
+        first
+            .data
+            .as_mut()
+            .unwrap()
+            .insert("new".into(), format!("1000 {}", UID));
+        let older = maps
+            .replace("fencedlock-epochs", &PostParams::default(), &first)
+            .await
+            .unwrap_err()
+            .to_string();
+        assert!(
+            older.contains("immutable"),
+            "an older operator cannot reserve epochs: {older}"
+        );
+
+        lab.locks()
+            .delete("new", &DeleteParams::default())
+            .await
+            .unwrap();
+        lab.declare("new", "CorrectnessCritical").await;
+        lab.until_active("new", 1_001, "x").await;
+
+        // A warning comes early. Once the ConfigMap is full, only names that are new to it wait.
+        let names_in_shard = |shard: &str| {
+            (0..)
+                .map(|n| format!("n-{n}"))
+                .filter(|name| reserve::overflow_name(name) == shard)
+                .take(2)
+                .collect::<Vec<_>>()
+        };
+        let shard = reserve::overflow_name("new");
+        let [early, late] = &names_in_shard(&shard)[..] else {
+            panic!("two names")
+        };
+        let fill = async |percent: usize| {
+            let filler = json!({"data": {"filler": "x".repeat((1 << 20) * percent / 100)}});
+            maps.patch(&shard, &PatchParams::default(), &Patch::Merge(filler))
+                .await
+                .unwrap();
+        };
+        fill(80).await;
+        lab.declare(early, "CorrectnessCritical").await;
+        lab.lease(early)
+            .put(Some("x"), Some(0), acquired_at(0))
+            .await;
+        lab.until_active(early, 1, "x").await;
+        let note = lab.until_event("ReservationsFillUp", early).await;
+        assert!(note.contains(&shard) && note.contains("80 %"), "{note}");
+        let metrics = get(&operator, "/metrics").await.1;
+        let used = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("fencedlock_reservations_used_ratio "))
+            .unwrap();
+        assert!(used.parse::<f64>().unwrap() > 0.8, "{used}");
+        fill(99).await;
+        let entry = format!("1000 {}", UID).repeat(400);
+        maps.patch(
+            &shard,
+            &PatchParams::default(),
+            &Patch::Merge(json!({"data": {"more": &entry[..10_400]}})),
+        )
+        .await
+        .unwrap();
+        lab.declare(late, "CorrectnessCritical").await;
+        lab.lease(late)
+            .put(Some("x"), Some(0), acquired_at(0))
+            .await;
+        let refused = lab
+            .until_condition(late, on::EPOCH_ACTIVE, "False", "ReservationUnreadable")
+            .await;
+        assert!(
+            refused.message.contains(&shard) && refused.message.contains("is full"),
+            "{}",
+            refused.message
+        );
+        lab.locks()
+            .delete("new", &DeleteParams::default())
+            .await
+            .unwrap();
+        lab.declare("new", "CorrectnessCritical").await;
+        lab.until_active("new", 2_001, "x").await;
+    }
 }

@@ -257,61 +257,6 @@ async fn the_verdict_follows_privileges_and_has_a_deadline_only_while_it_is_good
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn two_operators_without_an_election_count_each_refused_write_once() {
-    let (lab, db) = (Lab::new().await, Db::new().await);
-    let operators = [
-        enforced(&lab, &db).await,
-        lab.operator_with_defaults().await,
-    ];
-    let metric = async |operator, name: &str| -> u64 {
-        let (_, text) = serving::get(operator, "/metrics").await;
-        text.lines()
-            .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
-            .unwrap_or(0)
-    };
-    let passed =
-        r#"fencedlock_probes_total{type="Postgres",probe="StaleRefused",outcome="Passed"}"#;
-    let until_both_have_examined = async || {
-        let before = [
-            metric(&operators[0], passed).await,
-            metric(&operators[1], passed).await,
-        ];
-        for (operator, before) in operators.iter().zip(before) {
-            eventually("an examination", async || {
-                metric(operator, passed).await > before
-            })
-            .await;
-        }
-    };
-    until_both_have_examined().await;
-    let unclaimed = db.session(&db.writer).await;
-    for _ in 0..3 {
-        assert_eq!(sqlstate(&unclaimed, "update t set v = v").await, "FL001");
-    }
-    let count = |b: Option<&WriteBoundary>| {
-        b.and_then(|b| Some(b.status.as_ref()?.refused.as_ref()?.count))
-    };
-    lab.until_boundary("db", "three refusals", |b: Option<&WriteBoundary>| {
-        count(b) >= Some(3)
-    })
-    .await;
-    until_both_have_examined().await;
-    assert_eq!(
-        count(Some(&lab.boundaries().get("db").await.unwrap())),
-        Some(3)
-    );
-    let rejected = r#"fencedlock_rejected_writes_total{type="Postgres"}"#;
-    assert_eq!(
-        metric(&operators[0], rejected).await + metric(&operators[1], rejected).await,
-        3
-    );
-    let events = lab
-        .plane
-        .kubectl(&["get", "events", "-n", &lab.namespace], "");
-    assert!(!events.contains("FenceRolledBack"), "{events}");
-}
-
 mod extended {
     use super::*;
 
@@ -332,5 +277,60 @@ mod extended {
             Proxy::refuse,
         )
         .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn two_operators_without_an_election_count_each_refused_write_once() {
+        let (lab, db) = (Lab::new().await, Db::new().await);
+        let operators = [
+            enforced(&lab, &db).await,
+            lab.operator_with_defaults().await,
+        ];
+        let metric = async |operator, name: &str| -> u64 {
+            let (_, text) = serving::get(operator, "/metrics").await;
+            text.lines()
+                .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+                .unwrap_or(0)
+        };
+        let passed =
+            r#"fencedlock_probes_total{type="Postgres",probe="StaleRefused",outcome="Passed"}"#;
+        let until_both_have_examined = async || {
+            let before = [
+                metric(&operators[0], passed).await,
+                metric(&operators[1], passed).await,
+            ];
+            for (operator, before) in operators.iter().zip(before) {
+                eventually("an examination", async || {
+                    metric(operator, passed).await > before
+                })
+                .await;
+            }
+        };
+        until_both_have_examined().await;
+        let unclaimed = db.session(&db.writer).await;
+        for _ in 0..3 {
+            assert_eq!(sqlstate(&unclaimed, "update t set v = v").await, "FL001");
+        }
+        let count = |b: Option<&WriteBoundary>| {
+            b.and_then(|b| Some(b.status.as_ref()?.refused.as_ref()?.count))
+        };
+        lab.until_boundary("db", "three refusals", |b: Option<&WriteBoundary>| {
+            count(b) >= Some(3)
+        })
+        .await;
+        until_both_have_examined().await;
+        assert_eq!(
+            count(Some(&lab.boundaries().get("db").await.unwrap())),
+            Some(3)
+        );
+        let rejected = r#"fencedlock_rejected_writes_total{type="Postgres"}"#;
+        assert_eq!(
+            metric(&operators[0], rejected).await + metric(&operators[1], rejected).await,
+            3
+        );
+        let events = lab
+            .plane
+            .kubectl(&["get", "events", "-n", &lab.namespace], "");
+        assert!(!events.contains("FenceRolledBack"), "{events}");
     }
 }

@@ -83,59 +83,6 @@ pub async fn enforce(fixture: &Fixture) -> RunningOperator {
     operator
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examination() {
-    let objects = ObjectFixture::new().await;
-    let operator = objects.start_operator();
-    objects.declare_every("1h", spec("PodIdentity")).await;
-    objects
-        .lab
-        .lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
-    let neighbour = Fixture::on(objects.lab.plane).await;
-    let _neighbours_operator = enforce(&neighbour).await;
-
-    grant(&objects.lab, "worker", "delete", "namespaces");
-    objects
-        .until_verdict(BoundaryVerdict::Violated, "BypassFound")
-        .await;
-    revoke(&objects.lab);
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
-    grant(&objects.lab, "worker", "update", "services");
-    let status = objects
-        .until_verdict(BoundaryVerdict::Unproven, "LimitNotAccepted")
-        .await;
-    assert!(format!("{:?}", status.coverage.unwrap().uncovered).contains("services"));
-
-    // The neighbour's verdicts show that these changes were delivered.
-    let before = probes(&operator).await;
-    grant(&neighbour.lab, ACCOUNT, "create", "serviceaccounts/token");
-    until_reason(&neighbour, "LimitNotAccepted").await;
-    assert!(!before.is_empty());
-    assert_eq!(probes(&operator).await, before);
-
-    tokio::join!(
-        follow_inputs_of_objects(&objects),
-        follow_inputs_of_account(&neighbour)
-    );
-    let exemptions = json!([{"user": "cluster-user", "reason": "r"}]);
-    let annotation = format!("fencedlock.dev/exempt-subjects={exemptions}");
-    let annotate = [
-        "annotate",
-        "--overwrite",
-        "validatingadmissionpolicy/fencedlock-guard",
-        &annotation,
-    ];
-    objects.lab.plane.kubectl(&annotate, "");
-    until_reported(&objects.lab, "objects", "cluster-user (in the chart)").await;
-}
-
 async fn until_reported(lab: &Lab, boundary: &str, text: &str) {
     // The released type lacks `status.problems`.
     let path = format!("{}/{boundary}", lab.boundaries().resource_url());
@@ -293,4 +240,61 @@ async fn follow_inputs_of_objects(objects: &ObjectFixture) {
         ("label namespace NS fencedlock.dev/named=true", "labeller"),
     ];
     follow(lab, "objects", &changes).await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examination() {
+        let objects = ObjectFixture::new().await;
+        let operator = objects.start_operator();
+        objects.declare_every("1h", spec("PodIdentity")).await;
+        objects
+            .lab
+            .lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
+        let neighbour = Fixture::on(objects.lab.plane).await;
+        let _neighbours_operator = enforce(&neighbour).await;
+
+        grant(&objects.lab, "worker", "delete", "namespaces");
+        objects
+            .until_verdict(BoundaryVerdict::Violated, "BypassFound")
+            .await;
+        revoke(&objects.lab);
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
+        grant(&objects.lab, "worker", "update", "services");
+        let status = objects
+            .until_verdict(BoundaryVerdict::Unproven, "LimitNotAccepted")
+            .await;
+        assert!(format!("{:?}", status.coverage.unwrap().uncovered).contains("services"));
+
+        // The neighbour's verdicts show that these changes were delivered.
+        let before = probes(&operator).await;
+        grant(&neighbour.lab, ACCOUNT, "create", "serviceaccounts/token");
+        until_reason(&neighbour, "LimitNotAccepted").await;
+        assert!(!before.is_empty());
+        assert_eq!(probes(&operator).await, before);
+
+        tokio::join!(
+            follow_inputs_of_objects(&objects),
+            follow_inputs_of_account(&neighbour)
+        );
+        let exemptions = json!([{"user": "cluster-user", "reason": "r"}]);
+        let annotation = format!("fencedlock.dev/exempt-subjects={exemptions}");
+        let annotate = [
+            "annotate",
+            "--overwrite",
+            "validatingadmissionpolicy/fencedlock-guard",
+            &annotation,
+        ];
+        objects.lab.plane.kubectl(&annotate, "");
+        until_reported(&objects.lab, "objects", "cluster-user (in the chart)").await;
+    }
 }

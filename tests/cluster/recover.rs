@@ -426,56 +426,6 @@ async fn a_revoked_owner_that_renews_keeps_nobody_from_recovering() {
     }
 }
 
-/// If a boundary's fence cannot be raised, a second run must not report success either.
-#[tokio::test(flavor = "multi_thread")]
-async fn incomplete_recovery_stays_incomplete_on_retry() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    let _operator = enforced(&lab, &db).await;
-    let function = "select oid::regprocedure from pg_proc where proname like 'db\\_%\\_activate' and \
-        proname not like '%canary%'";
-    let function = text(&db.admin, function).await;
-    db.admin
-        .batch_execute(&format!("alter function {function} owner to postgres"))
-        .await
-        .unwrap();
-    let owner = db.session_with_claim(&lab.claim(1, "x")).await;
-    for _ in 0..2 {
-        let (code, printed) = recover(&lab, &["--yes", "--timeout", "3s"]);
-        assert!(
-            code == 2 && printed.contains("some boundary may still admit a former owner"),
-            "{printed}"
-        );
-        assert_eq!(
-            sqlstate(&owner, "update t set v = 'x'").await,
-            "ok",
-            "the former owner is still admitted"
-        );
-    }
-    assert!(
-        lab.locks()
-            .get("a")
-            .await
-            .unwrap()
-            .status
-            .unwrap()
-            .revoked
-            .is_some(),
-        "the second run found a pending revocation"
-    );
-    db.admin
-        .batch_execute(&format!(
-            "alter function {function} owner to {}",
-            db.operator
-        ))
-        .await
-        .unwrap();
-    lab.lease("a").put(None, Some(0), acquired_at(0)).await;
-    let (code, printed) = recover(&lab, &["--yes"]);
-    assert!(code == 0, "{printed}");
-    assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
-}
-
 mod extended {
     use super::*;
 
@@ -509,5 +459,55 @@ mod extended {
             "{code} {printed}"
         );
         assert!(!good.accepts(1, "x"));
+    }
+
+    /// If a boundary's fence cannot be raised, a second run must not report success either.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn incomplete_recovery_stays_incomplete_on_retry() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let _operator = enforced(&lab, &db).await;
+        let function = "select oid::regprocedure from pg_proc where proname like 'db\\_%\\_activate' and \
+            proname not like '%canary%'";
+        let function = text(&db.admin, function).await;
+        db.admin
+            .batch_execute(&format!("alter function {function} owner to postgres"))
+            .await
+            .unwrap();
+        let owner = db.session_with_claim(&lab.claim(1, "x")).await;
+        for _ in 0..2 {
+            let (code, printed) = recover(&lab, &["--yes", "--timeout", "3s"]);
+            assert!(
+                code == 2 && printed.contains("some boundary may still admit a former owner"),
+                "{printed}"
+            );
+            assert_eq!(
+                sqlstate(&owner, "update t set v = 'x'").await,
+                "ok",
+                "the former owner is still admitted"
+            );
+        }
+        assert!(
+            lab.locks()
+                .get("a")
+                .await
+                .unwrap()
+                .status
+                .unwrap()
+                .revoked
+                .is_some(),
+            "the second run found a pending revocation"
+        );
+        db.admin
+            .batch_execute(&format!(
+                "alter function {function} owner to {}",
+                db.operator
+            ))
+            .await
+            .unwrap();
+        lab.lease("a").put(None, Some(0), acquired_at(0)).await;
+        let (code, printed) = recover(&lab, &["--yes"]);
+        assert!(code == 0, "{printed}");
+        assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
     }
 }

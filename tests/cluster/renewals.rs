@@ -17,82 +17,6 @@ fn writes(lab: &Lab, name: &str) -> usize {
         .count()
 }
 
-/// Clients that count transitions or rewrite `acquireTime` on each renewal keep their epoch and trigger no
-/// reconcile. One that does both is detected and reported after three epochs, and then triggers none either.
-#[tokio::test]
-async fn odd_clients_keep_their_epoch() {
-    let lab = Lab::new().await;
-    let operator = lab.operator().await;
-    for name in ["counts", "rewrites", "both", "marker"] {
-        lab.declare(name, "CorrectnessCritical").await;
-        lab.lease(name)
-            .put(Some("x"), Some(1), acquired_at(0))
-            .await;
-        lab.until_active(name, 1, "x").await;
-    }
-    for name in ["counts", "rewrites"] {
-        lab.until_idle(&operator, name).await;
-    }
-    let before: Vec<_> = ["counts", "rewrites"]
-        .iter()
-        .map(|name| operator.reconciles_of(&lab, name))
-        .collect();
-    for turn in 2..40 {
-        lab.lease("counts")
-            .put(Some("x"), Some(turn), acquired_at(0))
-            .await;
-        lab.lease("rewrites")
-            .put(Some("x"), Some(1), acquired_at(turn.into()))
-            .await;
-    }
-    for turn in 2..=4 {
-        lab.lease("both")
-            .put(Some("x"), Some(turn), acquired_at(turn.into()))
-            .await;
-        lab.until("both", "an epoch by rule 4", |s| {
-            is_active(s, u64::try_from(turn).unwrap(), "x")
-        })
-        .await;
-    }
-    lab.until_condition("both", on::OWNER_UNIQUE, "Unknown", "CounterUnreliable")
-        .await;
-    lab.until_idle(&operator, "both").await;
-    let both = operator.reconciles_of(&lab, "both");
-    for turn in 5..40 {
-        lab.lease("both")
-            .put(Some("x"), Some(turn), acquired_at(turn.into()))
-            .await;
-    }
-    lab.lease("marker")
-        .put(Some("y"), Some(2), acquired_at(1))
-        .await;
-    lab.until_active("marker", 2, "y").await;
-    for (name, epoch) in [("counts", 1), ("rewrites", 1), ("both", 4)] {
-        let status = lab.locks().get(name).await.unwrap().status.unwrap();
-        assert!(is_active(&status, epoch, "x"), "{name}: {status:#?}");
-    }
-    let after: Vec<_> = ["counts", "rewrites"]
-        .iter()
-        .map(|name| operator.reconciles_of(&lab, name))
-        .collect();
-    assert_eq!(after, before, "renewals by odd clients caused reconciles");
-    assert_eq!(
-        operator.reconciles_of(&lab, "both"),
-        both,
-        "renewals by the unreliable client caused reconciles"
-    );
-
-    // A different owner is detected immediately, and the unusual client's return starts a new term.
-    lab.lease("both")
-        .put(Some("z"), Some(40), acquired_at(40))
-        .await;
-    lab.until_active("both", 5, "z").await;
-    lab.lease("both")
-        .put(Some("x"), Some(41), acquired_at(41))
-        .await;
-    lab.until_active("both", 6, "x").await;
-}
-
 /// With a client that counts renewals as transitions, a takeover is detected even if it lowers the counter.
 #[tokio::test]
 async fn a_takeover_behind_a_counting_client_is_not_taken_for_a_renewal() {
@@ -163,5 +87,81 @@ mod extended {
             "a takeover causes a reconcile"
         );
         assert_eq!(writes(&lab, "a"), written + 1, "a takeover costs one write");
+    }
+
+    /// Clients that count transitions or rewrite `acquireTime` on each renewal keep their epoch and trigger no
+    /// reconcile. One that does both is detected and reported after three epochs, and then triggers none either.
+    #[tokio::test]
+    async fn odd_clients_keep_their_epoch() {
+        let lab = Lab::new().await;
+        let operator = lab.operator().await;
+        for name in ["counts", "rewrites", "both", "marker"] {
+            lab.declare(name, "CorrectnessCritical").await;
+            lab.lease(name)
+                .put(Some("x"), Some(1), acquired_at(0))
+                .await;
+            lab.until_active(name, 1, "x").await;
+        }
+        for name in ["counts", "rewrites"] {
+            lab.until_idle(&operator, name).await;
+        }
+        let before: Vec<_> = ["counts", "rewrites"]
+            .iter()
+            .map(|name| operator.reconciles_of(&lab, name))
+            .collect();
+        for turn in 2..40 {
+            lab.lease("counts")
+                .put(Some("x"), Some(turn), acquired_at(0))
+                .await;
+            lab.lease("rewrites")
+                .put(Some("x"), Some(1), acquired_at(turn.into()))
+                .await;
+        }
+        for turn in 2..=4 {
+            lab.lease("both")
+                .put(Some("x"), Some(turn), acquired_at(turn.into()))
+                .await;
+            lab.until("both", "an epoch by rule 4", |s| {
+                is_active(s, u64::try_from(turn).unwrap(), "x")
+            })
+            .await;
+        }
+        lab.until_condition("both", on::OWNER_UNIQUE, "Unknown", "CounterUnreliable")
+            .await;
+        lab.until_idle(&operator, "both").await;
+        let both = operator.reconciles_of(&lab, "both");
+        for turn in 5..40 {
+            lab.lease("both")
+                .put(Some("x"), Some(turn), acquired_at(turn.into()))
+                .await;
+        }
+        lab.lease("marker")
+            .put(Some("y"), Some(2), acquired_at(1))
+            .await;
+        lab.until_active("marker", 2, "y").await;
+        for (name, epoch) in [("counts", 1), ("rewrites", 1), ("both", 4)] {
+            let status = lab.locks().get(name).await.unwrap().status.unwrap();
+            assert!(is_active(&status, epoch, "x"), "{name}: {status:#?}");
+        }
+        let after: Vec<_> = ["counts", "rewrites"]
+            .iter()
+            .map(|name| operator.reconciles_of(&lab, name))
+            .collect();
+        assert_eq!(after, before, "renewals by odd clients caused reconciles");
+        assert_eq!(
+            operator.reconciles_of(&lab, "both"),
+            both,
+            "renewals by the unreliable client caused reconciles"
+        );
+
+        // A different owner is detected immediately, and the unusual client's return starts a new term.
+        lab.lease("both")
+            .put(Some("z"), Some(40), acquired_at(40))
+            .await;
+        lab.until_active("both", 5, "z").await;
+        lab.lease("both")
+            .put(Some("x"), Some(41), acquired_at(41))
+            .await;
+        lab.until_active("both", 6, "x").await;
     }
 }

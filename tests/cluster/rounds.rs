@@ -188,60 +188,6 @@ impl<'a> User<'a> {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn postgres_takes_three_rounds() {
-    let (lab, server) = (Lab::new().await, postgres::Server::start("rounds", &[]));
-    let db = Db::on(&server).await;
-    let Db {
-        name,
-        operator,
-        writer,
-        ..
-    } = &db;
-    let forgotten = "\"sum's $(false)\"";
-    let tables = format!(
-        "revoke {writer} from {operator}; revoke create on database {name} from {operator}; create role accounts;
-         create table payslips (id serial); alter table payslips owner to {writer};
-         create table runs (id int); create table {forgotten} (id int); alter table {forgotten} owner to accounts;
-         grant all on runs to {writer}; grant insert on {forgotten} to {writer}"
-    );
-    db.admin.batch_execute(&tables).await.unwrap();
-    let tables = ["t", "payslip", "runs"].map(|name| json!({"schema": "public", "name": name}));
-    let store = json!({"tables": tables, "writerRoles": [format!("{writer}x")]});
-    let user = User::new(
-        &lab,
-        format!("psql -X {}", db.url("postgres")),
-        &db.url(operator),
-        ("Postgres", store),
-    );
-
-    let catalogue =
-        "select (select count(*) from pg_class) + (select count(*) from pg_namespace) || ''";
-    let before = text(&db.admin, catalogue).await;
-    let role = format!("Did you mean \"{writer}\"?");
-    let fixes = user.look_at_manifests(&[
-        "Did you mean \"public.payslips\"?",
-        &role,
-        "sum's",
-        "owns table",
-    ]);
-    assert_eq!(text(&db.admin, catalogue).await, before);
-    user.apply_and_enforce(&checked(&fixes)).await;
-
-    let former = db.session(writer).await;
-    assert_eq!(
-        sqlstate(&former, &format!("insert into {forgotten} values (1)")).await,
-        "FL001"
-    );
-    let owner = db
-        .session_with_claim(&format!("{}/tally=1@x_{}", lab.namespace, "a".repeat(64)))
-        .await;
-    assert_eq!(
-        sqlstate(&owner, "insert into payslips default values").await,
-        "ok"
-    );
-}
-
 /// Checks a boundary with this spec, and its lock. Returns the exit code and the output.
 fn check_boundary(lab: &Lab, mut spec: Value, flags: &str) -> (i32, String) {
     spec["lockRef"] = json!({"name": LOCK});
@@ -503,6 +449,60 @@ mod extended {
                 "cannot list resource \"rolebindings\"",
                 "bypass its guard could not be read",
             ],
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn postgres_takes_three_rounds() {
+        let (lab, server) = (Lab::new().await, postgres::Server::start("rounds", &[]));
+        let db = Db::on(&server).await;
+        let Db {
+            name,
+            operator,
+            writer,
+            ..
+        } = &db;
+        let forgotten = "\"sum's $(false)\"";
+        let tables = format!(
+            "revoke {writer} from {operator}; revoke create on database {name} from {operator}; create role accounts;
+             create table payslips (id serial); alter table payslips owner to {writer};
+             create table runs (id int); create table {forgotten} (id int); alter table {forgotten} owner to accounts;
+             grant all on runs to {writer}; grant insert on {forgotten} to {writer}"
+        );
+        db.admin.batch_execute(&tables).await.unwrap();
+        let tables = ["t", "payslip", "runs"].map(|name| json!({"schema": "public", "name": name}));
+        let store = json!({"tables": tables, "writerRoles": [format!("{writer}x")]});
+        let user = User::new(
+            &lab,
+            format!("psql -X {}", db.url("postgres")),
+            &db.url(operator),
+            ("Postgres", store),
+        );
+
+        let catalogue =
+            "select (select count(*) from pg_class) + (select count(*) from pg_namespace) || ''";
+        let before = text(&db.admin, catalogue).await;
+        let role = format!("Did you mean \"{writer}\"?");
+        let fixes = user.look_at_manifests(&[
+            "Did you mean \"public.payslips\"?",
+            &role,
+            "sum's",
+            "owns table",
+        ]);
+        assert_eq!(text(&db.admin, catalogue).await, before);
+        user.apply_and_enforce(&checked(&fixes)).await;
+
+        let former = db.session(writer).await;
+        assert_eq!(
+            sqlstate(&former, &format!("insert into {forgotten} values (1)")).await,
+            "FL001"
+        );
+        let owner = db
+            .session_with_claim(&format!("{}/tally=1@x_{}", lab.namespace, "a".repeat(64)))
+            .await;
+        assert_eq!(
+            sqlstate(&owner, "insert into payslips default values").await,
+            "ok"
         );
     }
 }

@@ -121,87 +121,91 @@ fn assert_creation_is_limited(lab: &Lab) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
-    let (lab, team) = install().await;
-    let may = |user: &str, request: &str| {
-        let command = format!("auth can-i --as={user} {request}");
-        lab.plane
-            .try_kubectl(&command.split(' ').collect::<Vec<_>>(), "")
-            .0
-    };
-    for request in [
-        "list roles",
-        "list rolebindings",
-        "list clusterroles",
-        "get pods",
-        "create configmaps",
-    ] {
-        assert!(
-            !may(&lab.operator_user(), &format!("{request} -n shop")),
-            "{request}"
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
+        let (lab, team) = install().await;
+        let may = |user: &str, request: &str| {
+            let command = format!("auth can-i --as={user} {request}");
+            lab.plane
+                .try_kubectl(&command.split(' ').collect::<Vec<_>>(), "")
+                .0
+        };
+        for request in [
+            "list roles",
+            "list rolebindings",
+            "list clusterroles",
+            "get pods",
+            "create configmaps",
+        ] {
+            assert!(
+                !may(&lab.operator_user(), &format!("{request} -n shop")),
+                "{request}"
+            );
+        }
+        let db = Db::new().await;
+        let operator = start(
+            &lab,
+            &db,
+            keyed_lock(),
+            shared(&db, json!({"name": "t"}), &[]),
+        )
+        .await;
+        until_status(&lab, "AllBoundariesProven", Fenced::Yes).await;
+        let (former, owner) = (
+            key_owner(&lab, &db, "k").await,
+            key_owner(&lab, &db, "k").await,
         );
-    }
-    let db = Db::new().await;
-    let operator = start(
-        &lab,
-        &db,
-        keyed_lock(),
-        shared(&db, json!({"name": "t"}), &[]),
-    )
-    .await;
-    until_status(&lab, "AllBoundariesProven", Fenced::Yes).await;
-    let (former, owner) = (
-        key_owner(&lab, &db, "k").await,
-        key_owner(&lab, &db, "k").await,
-    );
-    assert_eq!(sqlstate(&former, "update t set v = v").await, "FL002");
-    assert_eq!(sqlstate(&owner, "update t set v = v").await, "ok");
-    let (client, scope) = (
-        lab.operator_client().await,
-        Scope::Namespaces(vec!["shop".into()]),
-    );
-    assert_eq!(check(&client, &scope, None).await.unwrap(), [""; 0]);
-
-    // A lock with a Lease gets its epochs, and the check asks for the pods that would identify its owner.
-    lab.declare("b", "CorrectnessCritical").await;
-    lab.lease("b").put(Some("x"), Some(0), acquired_at(0)).await;
-    lab.until_active("b", 1, "x").await;
-    let missing = check(&client, &scope, None).await.unwrap();
-    assert!(
-        missing.len() == 3 && missing.iter().all(|text| text.contains(" pods ")),
-        "{missing:?}"
-    );
-    assert_creation_is_limited(&lab);
-
-    for request in ["list leases -A", "list fencedlocks -A"] {
-        assert!(
-            !may("system:serviceaccount:shop:team", request),
-            "{request}"
+        assert_eq!(sqlstate(&former, "update t set v = v").await, "FL002");
+        assert_eq!(sqlstate(&owner, "update t set v = v").await, "ok");
+        let (client, scope) = (
+            lab.operator_client().await,
+            Scope::Namespaces(vec!["shop".into()]),
         );
-    }
-    let status = until_printed(&lab, &team, "status a -n shop", "Enforced").await;
-    assert!(!status.contains("operator is running"), "{status}");
-    operator.stop().await;
-    until_printed(&lab, &team, "status a -n shop", "OperatorStopped").await;
+        assert_eq!(check(&client, &scope, None).await.unwrap(), [""; 0]);
 
-    // A ready pod is no heartbeat.
-    let ready = r#"-p={"status": {"replicas": 1, "readyReplicas": 1}}"#;
-    let patch = [
-        "patch",
-        "deployment/fencedlock",
-        "-n",
-        "shop",
-        "--subresource=status",
-        "--type=merge",
-        ready,
-    ];
-    lab.plane.kubectl(&patch, "");
-    until_printed(
-        &lab,
-        &lab.plane.kubeconfig,
-        "status a -n shop",
-        "OperatorStopped",
-    )
-    .await;
+        // A lock with a Lease gets its epochs, and the check asks for the pods that would identify its owner.
+        lab.declare("b", "CorrectnessCritical").await;
+        lab.lease("b").put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.until_active("b", 1, "x").await;
+        let missing = check(&client, &scope, None).await.unwrap();
+        assert!(
+            missing.len() == 3 && missing.iter().all(|text| text.contains(" pods ")),
+            "{missing:?}"
+        );
+        assert_creation_is_limited(&lab);
+
+        for request in ["list leases -A", "list fencedlocks -A"] {
+            assert!(
+                !may("system:serviceaccount:shop:team", request),
+                "{request}"
+            );
+        }
+        let status = until_printed(&lab, &team, "status a -n shop", "Enforced").await;
+        assert!(!status.contains("operator is running"), "{status}");
+        operator.stop().await;
+        until_printed(&lab, &team, "status a -n shop", "OperatorStopped").await;
+
+        // A ready pod is no heartbeat.
+        let ready = r#"-p={"status": {"replicas": 1, "readyReplicas": 1}}"#;
+        let patch = [
+            "patch",
+            "deployment/fencedlock",
+            "-n",
+            "shop",
+            "--subresource=status",
+            "--type=merge",
+            ready,
+        ];
+        lab.plane.kubectl(&patch, "");
+        until_printed(
+            &lab,
+            &lab.plane.kubeconfig,
+            "status a -n shop",
+            "OperatorStopped",
+        )
+        .await;
+    }
 }

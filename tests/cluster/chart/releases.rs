@@ -39,35 +39,6 @@ fn kubectl(lab: &Lab, args: &[&str]) -> (bool, String) {
         .try_kubectl(&[args, &["-n", &lab.namespace]].concat(), "")
 }
 
-#[tokio::test]
-async fn an_account_is_enrolled_and_removed_without_touching_the_others() {
-    let lab = Lab::on(ControlPlane::start("enrolments").for_this_test()).await;
-    let namespace = &lab.namespace;
-    let listed = json!([{"serviceAccount": format!("{namespace}/listed"), "lock": format!("{namespace}/lock")}]);
-    let release = install(&lab, &[&format!("--set-json=guard.writers={listed}")]);
-    let set = |account: &str, lock: &str| {
-        let value = format!("--set=guard.accounts.{namespace}/{account}={lock}");
-        let upgrade = ["upgrade", &release, CHART, "--reuse-values", &value];
-        run_helm(&lab, &upgrade)
-    };
-    let enrolled = || {
-        let list = "get rolebindings -l fencedlock.dev/enrolment -o name";
-        let names = kubectl(&lab, &Vec::from_iter(list.split(' '))).1;
-        Vec::from_iter(names.lines().filter_map(|name| name.rsplit('.').next())).join(" ")
-    };
-
-    for account in ["a", "b", "listed"] {
-        set(account, &format!("{namespace}/lock")).unwrap();
-    }
-    assert_eq!(enrolled(), "a b listed");
-
-    set("a", "").unwrap();
-    assert_eq!(enrolled(), "b listed");
-
-    let refused = set("listed", &format!("{namespace}/other")).unwrap_err();
-    assert!(refused.contains("is listed twice"), "{refused}");
-}
-
 /// Runs `helm uninstall`, and in place of Kubernetes' controllers the hook's Job. `pod` returns whether it succeeds.
 async fn uninstall(
     lab: &Lab,
@@ -155,54 +126,6 @@ async fn helm_uninstall_withdraws_the_verdicts_without_an_operator_and_ends_with
     );
 }
 
-#[tokio::test]
-async fn deleting_the_release_manifest_keeps_the_locks_until_it_is_repeated() {
-    let plane = ControlPlane::start("manifest").for_this_test();
-    let lab = Lab::on(plane).await;
-    let rendered = Command::new(repository().join("hack/release/manifest.sh"))
-        .arg(CHART)
-        .env("HELM", tool("helm"))
-        .output()
-        .unwrap();
-    let manifest = String::from_utf8(rendered.stdout).unwrap();
-    assert!(!manifest.contains("helm.sh/hook"));
-    let exists = |object: &str| {
-        let format = "-o=jsonpath={.metadata.deletionTimestamp}";
-        plane.try_kubectl(&["get", object, "-n", "fencedlock", format], "") == (true, String::new())
-    };
-
-    plane.kubectl(&["apply", "--server-side", "-f", "-"], &manifest);
-    plane.kubectl(&["wait", "--for=condition=Established", "crd", "--all"], "");
-    lab.declare("a", "CorrectnessCritical").await;
-    let dry_run = |object| plane.try_kubectl(&["delete", "--dry-run=server", object], "");
-    eventually("the policy to take effect", async || {
-        dry_run("namespace/fencedlock").1.contains("kept")
-    })
-    .await;
-    assert!(dry_run(&format!("namespace/{}", lab.namespace)).0);
-
-    let delete = ["delete", "--ignore-not-found", "--wait=false", "-f", "-"];
-    let (is_deleted, message) = plane.try_kubectl(&delete, &manifest);
-    assert!(!is_deleted && message.contains("kept"), "{message}");
-    assert!(!exists("deployment/fencedlock"));
-    lab.locks().get("a").await.unwrap();
-    let kept = [
-        "crd/fencedlocks.fencedlock.dev",
-        "crd/writeboundaries.fencedlock.dev",
-        "namespace/fencedlock",
-        "serviceaccount/fencedlock",
-        "clusterrole/fencedlock",
-        "clusterrolebinding/fencedlock",
-    ];
-    assert_eq!(kept.map(exists), [true; 6]);
-
-    eventually("a second run to delete the rest", async || {
-        plane.try_kubectl(&delete, &manifest).0
-    })
-    .await;
-    assert_eq!(kept.map(exists), [false; 6]);
-}
-
 mod extended {
     use super::*;
 
@@ -250,5 +173,83 @@ mod extended {
 
         let left = kubectl(&lab, &["get", "clusterroles,clusterrolebindings"]).1;
         assert!(!left.contains("everywhere"), "{left}");
+    }
+
+    #[tokio::test]
+    async fn an_account_is_enrolled_and_removed_without_touching_the_others() {
+        let lab = Lab::on(ControlPlane::start("enrolments").for_this_test()).await;
+        let namespace = &lab.namespace;
+        let listed = json!([{"serviceAccount": format!("{namespace}/listed"), "lock": format!("{namespace}/lock")}]);
+        let release = install(&lab, &[&format!("--set-json=guard.writers={listed}")]);
+        let set = |account: &str, lock: &str| {
+            let value = format!("--set=guard.accounts.{namespace}/{account}={lock}");
+            let upgrade = ["upgrade", &release, CHART, "--reuse-values", &value];
+            run_helm(&lab, &upgrade)
+        };
+        let enrolled = || {
+            let list = "get rolebindings -l fencedlock.dev/enrolment -o name";
+            let names = kubectl(&lab, &Vec::from_iter(list.split(' '))).1;
+            Vec::from_iter(names.lines().filter_map(|name| name.rsplit('.').next())).join(" ")
+        };
+
+        for account in ["a", "b", "listed"] {
+            set(account, &format!("{namespace}/lock")).unwrap();
+        }
+        assert_eq!(enrolled(), "a b listed");
+
+        set("a", "").unwrap();
+        assert_eq!(enrolled(), "b listed");
+
+        let refused = set("listed", &format!("{namespace}/other")).unwrap_err();
+        assert!(refused.contains("is listed twice"), "{refused}");
+    }
+
+    #[tokio::test]
+    async fn deleting_the_release_manifest_keeps_the_locks_until_it_is_repeated() {
+        let plane = ControlPlane::start("manifest").for_this_test();
+        let lab = Lab::on(plane).await;
+        let rendered = Command::new(repository().join("hack/release/manifest.sh"))
+            .arg(CHART)
+            .env("HELM", tool("helm"))
+            .output()
+            .unwrap();
+        let manifest = String::from_utf8(rendered.stdout).unwrap();
+        assert!(!manifest.contains("helm.sh/hook"));
+        let exists = |object: &str| {
+            let format = "-o=jsonpath={.metadata.deletionTimestamp}";
+            plane.try_kubectl(&["get", object, "-n", "fencedlock", format], "")
+                == (true, String::new())
+        };
+
+        plane.kubectl(&["apply", "--server-side", "-f", "-"], &manifest);
+        plane.kubectl(&["wait", "--for=condition=Established", "crd", "--all"], "");
+        lab.declare("a", "CorrectnessCritical").await;
+        let dry_run = |object| plane.try_kubectl(&["delete", "--dry-run=server", object], "");
+        eventually("the policy to take effect", async || {
+            dry_run("namespace/fencedlock").1.contains("kept")
+        })
+        .await;
+        assert!(dry_run(&format!("namespace/{}", lab.namespace)).0);
+
+        let delete = ["delete", "--ignore-not-found", "--wait=false", "-f", "-"];
+        let (is_deleted, message) = plane.try_kubectl(&delete, &manifest);
+        assert!(!is_deleted && message.contains("kept"), "{message}");
+        assert!(!exists("deployment/fencedlock"));
+        lab.locks().get("a").await.unwrap();
+        let kept = [
+            "crd/fencedlocks.fencedlock.dev",
+            "crd/writeboundaries.fencedlock.dev",
+            "namespace/fencedlock",
+            "serviceaccount/fencedlock",
+            "clusterrole/fencedlock",
+            "clusterrolebinding/fencedlock",
+        ];
+        assert_eq!(kept.map(exists), [true; 6]);
+
+        eventually("a second run to delete the rest", async || {
+            plane.try_kubectl(&delete, &manifest).0
+        })
+        .await;
+        assert_eq!(kept.map(exists), [false; 6]);
     }
 }

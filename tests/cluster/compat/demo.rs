@@ -254,54 +254,58 @@ fn written_by(owner: &str) -> Value {
     json!({"data": {"owner": owner}})
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn all_four_locks_survive_an_upgrade_and_a_takeover() {
-    let stored = version("76ee653");
-    let mut demo = Demo::restore(&stored).await;
-    eventually("the released policy to take effect", async || {
-        demo.is_pod_refused("web-0").await
-    })
-    .await;
-    demo.assert_former_owners_refused("before the upgrade")
-        .await;
-    demo.assert_stored_owners_admitted("before the upgrade")
-        .await;
+mod extended {
+    use super::*;
 
-    demo.cluster
-        .helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
-    let operator = demo.cluster.start_operator().await;
-    let mut enforced = stored.items("demo/objects.yaml");
-    enforced.retain(|item| {
-        item["status"]["verdict"] == "Enforced" || item["status"]["verdict"] == "Proven"
-    });
-    assert_eq!(enforced.len(), 8, "four locks and their boundaries");
-    // The controller's Role allows writes to every ConfigMap, and its boundary guards one.
-    demo.cluster
-        .assert_reopened(&stored, &enforced, &["web-controller"])
-        .await;
-    demo.assert_former_owners_refused("after the upgrade").await;
-    demo.assert_stored_owners_admitted("after the upgrade")
-        .await;
-
-    demo.take_over().await;
-    for (lock, epoch) in [
-        ("ledger-import", 3),
-        ("ledger-redis", 3),
-        ("receipts", 1_000_049),
-    ] {
-        let lab = &demo.cluster.lab;
-        lab.until(lock, "Enforced", |status| {
-            status.verdict == Some(Verdict::Enforced) && status.epoch.unwrap().get() == epoch
+    #[tokio::test(flavor = "multi_thread")]
+    async fn all_four_locks_survive_an_upgrade_and_a_takeover() {
+        let stored = version("76ee653");
+        let mut demo = Demo::restore(&stored).await;
+        eventually("the released policy to take effect", async || {
+            demo.is_pod_refused("web-0").await
         })
         .await;
+        demo.assert_former_owners_refused("before the upgrade")
+            .await;
+        demo.assert_stored_owners_admitted("before the upgrade")
+            .await;
+
+        demo.cluster
+            .helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
+        let operator = demo.cluster.start_operator().await;
+        let mut enforced = stored.items("demo/objects.yaml");
+        enforced.retain(|item| {
+            item["status"]["verdict"] == "Enforced" || item["status"]["verdict"] == "Proven"
+        });
+        assert_eq!(enforced.len(), 8, "four locks and their boundaries");
+        // The controller's Role allows writes to every ConfigMap, and its boundary guards one.
+        demo.cluster
+            .assert_reopened(&stored, &enforced, &["web-controller"])
+            .await;
+        demo.assert_former_owners_refused("after the upgrade").await;
+        demo.assert_stored_owners_admitted("after the upgrade")
+            .await;
+
+        demo.take_over().await;
+        for (lock, epoch) in [
+            ("ledger-import", 3),
+            ("ledger-redis", 3),
+            ("receipts", 1_000_049),
+        ] {
+            let lab = &demo.cluster.lab;
+            lab.until(lock, "Enforced", |status| {
+                status.verdict == Some(Verdict::Enforced) && status.epoch.unwrap().get() == epoch
+            })
+            .await;
+        }
+        operator.stop().await;
+        demo.redis.restart();
+        assert!(
+            !demo.can_write_redis(2, "worker-b").await,
+            "the stored ACL file brought a former owner back"
+        );
+        demo.assert_former_owners_refused("after the takeover")
+            .await;
+        demo.cluster.lab.plane.command("stop");
     }
-    operator.stop().await;
-    demo.redis.restart();
-    assert!(
-        !demo.can_write_redis(2, "worker-b").await,
-        "the stored ACL file brought a former owner back"
-    );
-    demo.assert_former_owners_refused("after the takeover")
-        .await;
-    demo.cluster.lab.plane.command("stop");
 }

@@ -39,86 +39,6 @@ fn stale_write(examined: &Examination) -> &Outcome {
         .unwrap_or_else(|| panic!("{:?}", examined.unfinished()))
 }
 
-#[tokio::test]
-async fn two_servers_that_enforce_the_policies_pass() {
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
-    let second = DEDICATED_PLANE.start_extra_apiserver(&[]);
-    let client = objects.operator_at(second.port).await;
-
-    let examined = examine_with(&objects, "second", client).await;
-
-    assert_eq!(stale_write(&examined), &Outcome::Passed);
-}
-
-#[tokio::test]
-async fn one_server_that_ignores_the_policies_refutes_the_proof() {
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
-    let unenforcing = DEDICATED_PLANE
-        .start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]);
-    let client = objects.operator_at(unenforcing.port).await;
-
-    let examined = examine_with(&objects, "unenforcing", client).await;
-
-    let outcome = stale_write(&examined);
-    assert!(
-        matches!(outcome, Outcome::Failed(ProbeFailure::Accepted, reason)
-            if reason.contains("API server unenforcing accepts")),
-        "{outcome:?}"
-    );
-    let (findings, proven) = conclude(&examined, None, Some(1), Timestamp::now());
-    assert!(findings.stale_accepted().is_some() && proven.is_none());
-}
-
-#[tokio::test]
-async fn an_unreachable_server_makes_the_proof_inconclusive() {
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
-    let client = Client::try_from(objects.operator_config(reserve_port()).await).unwrap();
-
-    let examined = examine_with(&objects, "gone", client).await;
-
-    let outcome = stale_write(&examined);
-    assert!(
-        matches!(outcome, Outcome::Inconclusive(reason) if reason.contains("API server gone")),
-        "{outcome:?}"
-    );
-}
-
-#[tokio::test]
-async fn a_cluster_that_is_too_old_for_policies_is_named_by_its_version() {
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
-    let since_36 = if has_mutating_policy() {
-        ",MutatingAdmissionPolicy"
-    } else {
-        ""
-    };
-    let without = format!(
-        "ValidatingAdmissionPolicy,ValidatingAdmissionWebhook,MutatingAdmissionWebhook{since_36}"
-    );
-    let old = DEDICATED_PLANE.start_extra_apiserver(&[
-        "--runtime-config=admissionregistration.k8s.io/v1=false",
-        &format!("--disable-admission-plugins={without}"),
-    ]);
-    let backend = Kubernetes::new(
-        objects.operator_at(old.port).await,
-        objects.lab.namespace.clone(),
-        "objects".into(),
-        serde_json::from_value(spec("PodIdentity")).unwrap(),
-        GuardMode::Enforce,
-    );
-
-    let examined = backend
-        .examine_now(&ExamineRequest::default())
-        .await
-        .unwrap();
-
-    let message = examined.unfinished().unwrap();
-    assert!(
-        message.contains("this cluster (Kubernetes v1.")
-            && message.contains("to Kubernetes 1.30 or later"),
-        "{message}"
-    );
-}
-
 mod extended {
     use super::*;
 
@@ -216,5 +136,85 @@ mod extended {
                 if reason.starts_with("2 API servers share 127.0.0.1:") && reason.contains("reached 1 of them")),
             "{alone:?}"
         );
+    }
+
+    #[tokio::test]
+    async fn a_cluster_that_is_too_old_for_policies_is_named_by_its_version() {
+        let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+        let since_36 = if has_mutating_policy() {
+            ",MutatingAdmissionPolicy"
+        } else {
+            ""
+        };
+        let without = format!(
+            "ValidatingAdmissionPolicy,ValidatingAdmissionWebhook,MutatingAdmissionWebhook{since_36}"
+        );
+        let old = DEDICATED_PLANE.start_extra_apiserver(&[
+            "--runtime-config=admissionregistration.k8s.io/v1=false",
+            &format!("--disable-admission-plugins={without}"),
+        ]);
+        let backend = Kubernetes::new(
+            objects.operator_at(old.port).await,
+            objects.lab.namespace.clone(),
+            "objects".into(),
+            serde_json::from_value(spec("PodIdentity")).unwrap(),
+            GuardMode::Enforce,
+        );
+
+        let examined = backend
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap();
+
+        let message = examined.unfinished().unwrap();
+        assert!(
+            message.contains("this cluster (Kubernetes v1.")
+                && message.contains("to Kubernetes 1.30 or later"),
+            "{message}"
+        );
+    }
+
+    #[tokio::test]
+    async fn one_server_that_ignores_the_policies_refutes_the_proof() {
+        let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+        let unenforcing = DEDICATED_PLANE
+            .start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]);
+        let client = objects.operator_at(unenforcing.port).await;
+
+        let examined = examine_with(&objects, "unenforcing", client).await;
+
+        let outcome = stale_write(&examined);
+        assert!(
+            matches!(outcome, Outcome::Failed(ProbeFailure::Accepted, reason)
+                if reason.contains("API server unenforcing accepts")),
+            "{outcome:?}"
+        );
+        let (findings, proven) = conclude(&examined, None, Some(1), Timestamp::now());
+        assert!(findings.stale_accepted().is_some() && proven.is_none());
+    }
+
+    #[tokio::test]
+    async fn an_unreachable_server_makes_the_proof_inconclusive() {
+        let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+        let client = Client::try_from(objects.operator_config(reserve_port()).await).unwrap();
+
+        let examined = examine_with(&objects, "gone", client).await;
+
+        let outcome = stale_write(&examined);
+        assert!(
+            matches!(outcome, Outcome::Inconclusive(reason) if reason.contains("API server gone")),
+            "{outcome:?}"
+        );
+    }
+
+    #[tokio::test]
+    async fn two_servers_that_enforce_the_policies_pass() {
+        let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+        let second = DEDICATED_PLANE.start_extra_apiserver(&[]);
+        let client = objects.operator_at(second.port).await;
+
+        let examined = examine_with(&objects, "second", client).await;
+
+        assert_eq!(stale_write(&examined), &Outcome::Passed);
     }
 }

@@ -175,121 +175,6 @@ async fn an_activation_is_monotone_and_repeatable() {
     );
 }
 
-/// Targets selected by label are activated concurrently. The next activation completes an interrupted one.
-#[tokio::test]
-async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
-    let objects = ObjectFixture::new().await;
-    let items: Vec<Value> = (0..150)
-        .map(|n| {
-            json!({
-                "apiVersion": "v1",
-                "kind": "ConfigMap",
-                "metadata": {"name": format!("many-{n}"), "labels": {"app": "many"}},
-            })
-        })
-        .collect();
-    objects.lab.plane.kubectl(
-        &["create", "-n", &objects.lab.namespace, "-f", "-"],
-        &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
-    );
-    let backend = objects.backend(
-        json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "selector": "app=many"}]}),
-        GuardMode::Enforce,
-    );
-    let a = objects.uid("worker-a");
-    let b = objects.uid("worker-b");
-    let stamped = |epoch: u64| {
-        let list = objects.lab.plane.kubectl(
-            &[
-                "get",
-                "configmaps",
-                "-n",
-                &objects.lab.namespace,
-                "-l",
-                "app=many",
-                "-o",
-                "json",
-            ],
-            "",
-        );
-        let list: Value = serde_json::from_str(&list).unwrap();
-        let matches = |item: &&Value| {
-            item["metadata"]["annotations"]["fencedlock.dev/epoch"].as_str()
-                == Some(&*epoch.to_string())
-        };
-        list["items"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .filter(matches)
-            .count()
-    };
-    // Cancel the activation as soon as some targets have the fence.
-    let at_7 = owner(7, "worker-a", Some(a));
-    let activation = backend.activate_now(&at_7);
-    let partly_stamped = async {
-        while stamped(7) == 0 {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    tokio::select! { _ = activation => {}, () = partly_stamped => {} }
-    let examined = backend
-        .examine_now(&ExamineRequest::default())
-        .await
-        .unwrap();
-    assert!(
-        stamped(7) == 150 || examined.fence.is_none(),
-        "a partial fence is not reported"
-    );
-    backend.activate_now(&at_7).await.unwrap();
-    assert_eq!(stamped(7), 150);
-    assert_eq!(
-        backend.activate_now(&owner(8, "worker-b", Some(b))).await,
-        Ok(Activation::Activated)
-    );
-    assert_eq!(stamped(8), 150);
-    // The owner relabels a target so that the selector misses it. The next owner still takes it over.
-    let deselected = format!(
-        "/api/v1/namespaces/{}/configmaps/many-0",
-        objects.lab.namespace
-    );
-    assert_eq!(
-        objects
-            .worker("worker-b")
-            .await
-            .merge(&deselected, json!({"metadata": {"labels": {"app": "few"}}}))
-            .await
-            .status,
-        200
-    );
-    assert_eq!(
-        backend
-            .activate_now(&owner(9, "worker-a", Some(objects.uid("worker-a"))))
-            .await,
-        Ok(Activation::Activated)
-    );
-    assert_eq!(
-        objects
-            .worker("worker-a")
-            .await
-            .merge(&deselected, data("mine"))
-            .await
-            .status,
-        200
-    );
-    assert_eq!(
-        backend
-            .examine_now(&ExamineRequest::default())
-            .await
-            .unwrap()
-            .fence
-            .unwrap()
-            .epoch
-            .get(),
-        9
-    );
-}
-
 mod extended {
     use super::*;
 
@@ -544,5 +429,120 @@ mod extended {
         .await;
         assert_eq!(b.merge(&web, data("mine")).await.status, 200);
         assert_eq!(b.send("POST", &configmaps, JSON, &never).await.status, 201);
+    }
+
+    /// Targets selected by label are activated concurrently. The next activation completes an interrupted one.
+    #[tokio::test]
+    async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
+        let objects = ObjectFixture::new().await;
+        let items: Vec<Value> = (0..150)
+            .map(|n| {
+                json!({
+                    "apiVersion": "v1",
+                    "kind": "ConfigMap",
+                    "metadata": {"name": format!("many-{n}"), "labels": {"app": "many"}},
+                })
+            })
+            .collect();
+        objects.lab.plane.kubectl(
+            &["create", "-n", &objects.lab.namespace, "-f", "-"],
+            &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
+        );
+        let backend = objects.backend(
+            json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "selector": "app=many"}]}),
+            GuardMode::Enforce,
+        );
+        let a = objects.uid("worker-a");
+        let b = objects.uid("worker-b");
+        let stamped = |epoch: u64| {
+            let list = objects.lab.plane.kubectl(
+                &[
+                    "get",
+                    "configmaps",
+                    "-n",
+                    &objects.lab.namespace,
+                    "-l",
+                    "app=many",
+                    "-o",
+                    "json",
+                ],
+                "",
+            );
+            let list: Value = serde_json::from_str(&list).unwrap();
+            let matches = |item: &&Value| {
+                item["metadata"]["annotations"]["fencedlock.dev/epoch"].as_str()
+                    == Some(&*epoch.to_string())
+            };
+            list["items"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter(matches)
+                .count()
+        };
+        // Cancel the activation as soon as some targets have the fence.
+        let at_7 = owner(7, "worker-a", Some(a));
+        let activation = backend.activate_now(&at_7);
+        let partly_stamped = async {
+            while stamped(7) == 0 {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        };
+        tokio::select! { _ = activation => {}, () = partly_stamped => {} }
+        let examined = backend
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap();
+        assert!(
+            stamped(7) == 150 || examined.fence.is_none(),
+            "a partial fence is not reported"
+        );
+        backend.activate_now(&at_7).await.unwrap();
+        assert_eq!(stamped(7), 150);
+        assert_eq!(
+            backend.activate_now(&owner(8, "worker-b", Some(b))).await,
+            Ok(Activation::Activated)
+        );
+        assert_eq!(stamped(8), 150);
+        // The owner relabels a target so that the selector misses it. The next owner still takes it over.
+        let deselected = format!(
+            "/api/v1/namespaces/{}/configmaps/many-0",
+            objects.lab.namespace
+        );
+        assert_eq!(
+            objects
+                .worker("worker-b")
+                .await
+                .merge(&deselected, json!({"metadata": {"labels": {"app": "few"}}}))
+                .await
+                .status,
+            200
+        );
+        assert_eq!(
+            backend
+                .activate_now(&owner(9, "worker-a", Some(objects.uid("worker-a"))))
+                .await,
+            Ok(Activation::Activated)
+        );
+        assert_eq!(
+            objects
+                .worker("worker-a")
+                .await
+                .merge(&deselected, data("mine"))
+                .await
+                .status,
+            200
+        );
+        assert_eq!(
+            backend
+                .examine_now(&ExamineRequest::default())
+                .await
+                .unwrap()
+                .fence
+                .unwrap()
+                .epoch
+                .get(),
+            9
+        );
     }
 }

@@ -50,90 +50,6 @@ impl ObjectFixture {
 }
 
 #[tokio::test]
-async fn a_missing_crd_voids_the_proof_but_delays_no_grant() {
-    let objects = ObjectFixture::new().await;
-    let lab = &objects.lab;
-    let namespace = &objects.lab.namespace;
-    let group = format!("{namespace}.example.com");
-    for role in ["role/worker", "role/fence-configmaps"] {
-        let rule = json!({"apiGroups": [group], "resources": ["widgets"], "verbs": ["*"]});
-        let patch = json!([{"op": "add", "path": "/rules/-", "value": rule}]);
-        PLANE.kubectl(
-            &[
-                "patch",
-                role,
-                "-n",
-                namespace,
-                "--type=json",
-                "-p",
-                &patch.to_string(),
-            ],
-            "",
-        );
-    }
-    let a = objects.worker("worker-a").await;
-    let b = objects.worker("worker-b").await;
-    let targets = json!([
-        {"group": group, "resource": "widgets", "names": ["w"]},
-        {"resource": "configmaps", "names": ["web"]},
-    ]);
-    let spec = json!({"claim": "PodIdentity", "targets": targets});
-    let _operator = objects.start_operator();
-    objects.declare_every("1h", spec.clone()).await;
-    lab.lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    lab.until_active("a", 1, "worker-a").await;
-    objects.until_refused(&b, &objects.web(), true).await;
-    objects.until_without_proof("install its CRD").await;
-
-    // The group's preferred version is v1, which has no widgets.
-    install_crd(&group, "Gadget", "v1", true);
-    install_crd(&group, "Widget", "v1alpha1", true);
-    let widgets = format!("/apis/{group}/v1alpha1/namespaces/{namespace}/widgets");
-    let widget = json!({"apiVersion": format!("{group}/v1alpha1"), "kind": "Widget", "metadata": {"name": "w"}});
-    let path = format!("{widgets}/w");
-    let create_fenced_widget = async || {
-        eventually("the CRD", async || {
-            (a.send("POST", &widgets, JSON, &widget).await.status == 201).then_some(())
-        })
-        .await;
-        objects.until_refused(&b, &path, true).await;
-        objects
-            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-            .await;
-    };
-    // The second round replaces the target with a new object of the same name.
-    for _ in 0..2 {
-        create_fenced_widget().await;
-        assert_eq!(
-            a.send("DELETE", &path, JSON, &Value::Null).await.status,
-            200
-        );
-    }
-
-    // Objects of an unserved CRD would keep the former owner's fence, so the next grant has to wait.
-    install_crd(&group, "Widget", "v1alpha1", false);
-    objects.until_without_proof("serves no \"widgets\"").await;
-    let next = owner(2, "worker-b", Some(objects.uid("worker-b")));
-    assert!(
-        objects
-            .backend(spec, GuardMode::Enforce)
-            .activate_now(&next)
-            .await
-            .is_err()
-    );
-    install_crd(&group, "Widget", "v1alpha1", true);
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
-    // Only a running watch reports the deletion at once, and fencing a new object shows that it runs again.
-    create_fenced_widget().await;
-    PLANE.kubectl(&["delete", "crd", &format!("widgets.{group}")], "");
-    objects.until_without_proof("install its CRD").await;
-}
-
-#[tokio::test]
 async fn a_lost_permission_voids_the_proof() {
     let objects = ObjectFixture::new().await;
     let _operator = objects.start_operator();
@@ -172,158 +88,246 @@ async fn a_lost_permission_voids_the_proof() {
         .await;
 }
 
-#[tokio::test]
-async fn an_owner_object_in_mode_observe_is_not_protected() {
-    let objects = ObjectFixture::new().await;
-    let namespace = &objects.lab.namespace;
-    let uid = PLANE.kubectl(
-        &[
-            "create",
-            "configmap",
-            "parent",
-            "-n",
-            namespace,
-            "-o",
-            "jsonpath={.metadata.uid}",
-        ],
-        "",
-    );
-    let reference = json!({"metadata": {"ownerReferences": [{
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "name": "parent",
-        "uid": uid,
-    }]}});
-    assert_eq!(
-        Requester::new(objects.lab.admin.clone())
-            .merge(&objects.web(), reference)
-            .await
-            .status,
-        200
-    );
-    let first = owner(1, "worker-a", Some(objects.uid("worker-a")));
-    for (mode, is_bypass) in [(GuardMode::Observe, true), (GuardMode::Enforce, false)] {
-        let parent = serde_json::from_value(
-            json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["parent"]}]}),
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_missing_crd_voids_the_proof_but_delays_no_grant() {
+        let objects = ObjectFixture::new().await;
+        let lab = &objects.lab;
+        let namespace = &objects.lab.namespace;
+        let group = format!("{namespace}.example.com");
+        for role in ["role/worker", "role/fence-configmaps"] {
+            let rule = json!({"apiGroups": [group], "resources": ["widgets"], "verbs": ["*"]});
+            let patch = json!([{"op": "add", "path": "/rules/-", "value": rule}]);
+            PLANE.kubectl(
+                &[
+                    "patch",
+                    role,
+                    "-n",
+                    namespace,
+                    "--type=json",
+                    "-p",
+                    &patch.to_string(),
+                ],
+                "",
+            );
+        }
+        let a = objects.worker("worker-a").await;
+        let b = objects.worker("worker-b").await;
+        let targets = json!([
+            {"group": group, "resource": "widgets", "names": ["w"]},
+            {"resource": "configmaps", "names": ["web"]},
+        ]);
+        let spec = json!({"claim": "PodIdentity", "targets": targets});
+        let _operator = objects.start_operator();
+        objects.declare_every("1h", spec.clone()).await;
+        lab.lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        lab.until_active("a", 1, "worker-a").await;
+        objects.until_refused(&b, &objects.web(), true).await;
+        objects.until_without_proof("install its CRD").await;
+
+        // The group's preferred version is v1, which has no widgets.
+        install_crd(&group, "Gadget", "v1", true);
+        install_crd(&group, "Widget", "v1alpha1", true);
+        let widgets = format!("/apis/{group}/v1alpha1/namespaces/{namespace}/widgets");
+        let widget = json!({"apiVersion": format!("{group}/v1alpha1"), "kind": "Widget", "metadata": {"name": "w"}});
+        let path = format!("{widgets}/w");
+        let create_fenced_widget = async || {
+            eventually("the CRD", async || {
+                (a.send("POST", &widgets, JSON, &widget).await.status == 201).then_some(())
+            })
+            .await;
+            objects.until_refused(&b, &path, true).await;
+            objects
+                .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+                .await;
+        };
+        // The second round replaces the target with a new object of the same name.
+        for _ in 0..2 {
+            create_fenced_widget().await;
+            assert_eq!(
+                a.send("DELETE", &path, JSON, &Value::Null).await.status,
+                200
+            );
+        }
+
+        // Objects of an unserved CRD would keep the former owner's fence, so the next grant has to wait.
+        install_crd(&group, "Widget", "v1alpha1", false);
+        objects.until_without_proof("serves no \"widgets\"").await;
+        let next = owner(2, "worker-b", Some(objects.uid("worker-b")));
+        assert!(
+            objects
+                .backend(spec, GuardMode::Enforce)
+                .activate_now(&next)
+                .await
+                .is_err()
         );
-        Kubernetes::new(
-            objects.operator.clone(),
-            namespace.clone(),
-            "parent".into(),
-            parent.unwrap(),
-            mode,
-        )
-        .activate_now(&first)
-        .await
-        .unwrap();
-        let examined = objects
-            .backend(spec("PodIdentity"), GuardMode::Enforce)
-            .examine_now(&ExamineRequest::default())
+        install_crd(&group, "Widget", "v1alpha1", true);
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
+        // Only a running watch reports the deletion at once, and fencing a new object shows that it runs again.
+        create_fenced_widget().await;
+        PLANE.kubectl(&["delete", "crd", &format!("widgets.{group}")], "");
+        objects.until_without_proof("install its CRD").await;
+    }
+
+    #[tokio::test]
+    async fn a_check_that_cannot_run_is_no_pass() {
+        let plane = start_guarded_plane("unchecked").for_this_test();
+        const GUARD_ROLE: &str = "clusterrole/fencedlock-fencedlock-guard";
+        let objects = ObjectFixture::on(plane).await;
+        let backend = || objects.backend(spec("PodIdentity"), GuardMode::Enforce);
+        let request = ExamineRequest {
+            is_known: true,
+            ..ExamineRequest::default()
+        };
+        backend()
+            .activate_now(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
             .await
             .unwrap();
+        let complete = backend().report(&request).await.unwrap();
+        let (findings, proof) = conclude(&complete, None, Some(1), Timestamp::now());
+        assert!(proof.is_some() && !complete.voids_proof, "{complete:?}");
+        let failing = async |cause: &str| {
+            let report = backend().report(&request).await.unwrap();
+            report
+                .unfinished()
+                .is_some_and(|reason| reason.contains(cause))
+                .then_some(report)
+        };
+
+        objects.set_verbs(GUARD_ROLE, "default", json!(["get"]));
+        plane.kubectl(
+            &[
+                "patch",
+                GUARD_ROLE,
+                "--type=json",
+                "-p",
+                r#"[{"op": "remove", "path": "/rules/1"}]"#,
+            ],
+            "",
+        );
+        assert!(
+            eventually("the bypass audit to fail", async || failing(
+                "may not list clusterroles"
+            )
+            .await)
+            .await
+            .voids_proof
+        );
+        objects.set_verbs("role/fencedlock-canary", "fencedlock", json!(["get"]));
+        let unprobed = eventually("the canary to fail", async || failing("the canary").await).await;
+        assert!(unprobed.voids_proof);
+        let (remaining, _) = conclude(&unprobed, proof.as_ref(), Some(1), Timestamp::now());
         assert_eq!(
-            examined
-                .bypasses()
-                .iter()
-                .any(|bypass| bypass.message.contains("delete configmaps \"parent\"")),
-            is_bypass,
-            "{examined:?}"
+            limit_names(&remaining),
+            limit_names(&findings),
+            "a failed canary must not remove CreateNotFenced"
+        );
+
+        // The operator may no longer watch the policies. Reading the fence for the next epoch reports that a
+        // binding is gone.
+        let followed = backend();
+        let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
+        let watch = tokio::spawn(
+            followed
+                .follow_changes(Arc::new(move |change| sender.send(change).unwrap()))
+                .unwrap(),
+        );
+        assert_eq!(
+            tokio::time::timeout(TIMEOUT, changes.recv()).await,
+            Ok(Some(Change::Guard)),
+            "the initial notification"
+        );
+        disable_guard(plane);
+        assert!(!followed.observe().await.unwrap().trusted);
+        assert_eq!(
+            tokio::time::timeout(TIMEOUT, changes.recv()).await,
+            Ok(Some(Change::Guard))
+        );
+        watch.abort();
+        assert_eq!(
+            followed
+                .activate_now(&owner(2, "worker-b", Some(objects.uid("worker-b"))))
+                .await,
+            Ok(Activation::Activated)
+        );
+
+        plane.kubectl(&["delete", GUARD_ROLE], "");
+        let error = eventually("the policies to be unreadable", async || {
+            backend().report(&request).await.err()
+        })
+        .await;
+        assert!(matches!(error, ExamineError::VoidsProof(_)), "{error:?}");
+        plane.command("stop-apiserver");
+        let outage = backend().report(&request).await;
+        assert!(
+            matches!(outage, Err(ExamineError::Inconclusive(_))),
+            "an outage is no evidence: {outage:?}"
         );
     }
-}
 
-#[tokio::test]
-async fn a_check_that_cannot_run_is_no_pass() {
-    let plane = start_guarded_plane("unchecked").for_this_test();
-    const GUARD_ROLE: &str = "clusterrole/fencedlock-fencedlock-guard";
-    let objects = ObjectFixture::on(plane).await;
-    let backend = || objects.backend(spec("PodIdentity"), GuardMode::Enforce);
-    let request = ExamineRequest {
-        is_known: true,
-        ..ExamineRequest::default()
-    };
-    backend()
-        .activate_now(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
-        .await
-        .unwrap();
-    let complete = backend().report(&request).await.unwrap();
-    let (findings, proof) = conclude(&complete, None, Some(1), Timestamp::now());
-    assert!(proof.is_some() && !complete.voids_proof, "{complete:?}");
-    let failing = async |cause: &str| {
-        let report = backend().report(&request).await.unwrap();
-        report
-            .unfinished()
-            .is_some_and(|reason| reason.contains(cause))
-            .then_some(report)
-    };
-
-    objects.set_verbs(GUARD_ROLE, "default", json!(["get"]));
-    plane.kubectl(
-        &[
-            "patch",
-            GUARD_ROLE,
-            "--type=json",
-            "-p",
-            r#"[{"op": "remove", "path": "/rules/1"}]"#,
-        ],
-        "",
-    );
-    assert!(
-        eventually("the bypass audit to fail", async || failing(
-            "may not list clusterroles"
-        )
-        .await)
-        .await
-        .voids_proof
-    );
-    objects.set_verbs("role/fencedlock-canary", "fencedlock", json!(["get"]));
-    let unprobed = eventually("the canary to fail", async || failing("the canary").await).await;
-    assert!(unprobed.voids_proof);
-    let (remaining, _) = conclude(&unprobed, proof.as_ref(), Some(1), Timestamp::now());
-    assert_eq!(
-        limit_names(&remaining),
-        limit_names(&findings),
-        "a failed canary must not remove CreateNotFenced"
-    );
-
-    // The operator may no longer watch the policies. Reading the fence for the next epoch reports that a
-    // binding is gone.
-    let followed = backend();
-    let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
-    let watch = tokio::spawn(
-        followed
-            .follow_changes(Arc::new(move |change| sender.send(change).unwrap()))
-            .unwrap(),
-    );
-    assert_eq!(
-        tokio::time::timeout(TIMEOUT, changes.recv()).await,
-        Ok(Some(Change::Guard)),
-        "the initial notification"
-    );
-    disable_guard(plane);
-    assert!(!followed.observe().await.unwrap().trusted);
-    assert_eq!(
-        tokio::time::timeout(TIMEOUT, changes.recv()).await,
-        Ok(Some(Change::Guard))
-    );
-    watch.abort();
-    assert_eq!(
-        followed
-            .activate_now(&owner(2, "worker-b", Some(objects.uid("worker-b"))))
-            .await,
-        Ok(Activation::Activated)
-    );
-
-    plane.kubectl(&["delete", GUARD_ROLE], "");
-    let error = eventually("the policies to be unreadable", async || {
-        backend().report(&request).await.err()
-    })
-    .await;
-    assert!(matches!(error, ExamineError::VoidsProof(_)), "{error:?}");
-    plane.command("stop-apiserver");
-    let outage = backend().report(&request).await;
-    assert!(
-        matches!(outage, Err(ExamineError::Inconclusive(_))),
-        "an outage is no evidence: {outage:?}"
-    );
+    #[tokio::test]
+    async fn an_owner_object_in_mode_observe_is_not_protected() {
+        let objects = ObjectFixture::new().await;
+        let namespace = &objects.lab.namespace;
+        let uid = PLANE.kubectl(
+            &[
+                "create",
+                "configmap",
+                "parent",
+                "-n",
+                namespace,
+                "-o",
+                "jsonpath={.metadata.uid}",
+            ],
+            "",
+        );
+        let reference = json!({"metadata": {"ownerReferences": [{
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "name": "parent",
+            "uid": uid,
+        }]}});
+        assert_eq!(
+            Requester::new(objects.lab.admin.clone())
+                .merge(&objects.web(), reference)
+                .await
+                .status,
+            200
+        );
+        let first = owner(1, "worker-a", Some(objects.uid("worker-a")));
+        for (mode, is_bypass) in [(GuardMode::Observe, true), (GuardMode::Enforce, false)] {
+            let parent = serde_json::from_value(
+                json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["parent"]}]}),
+            );
+            Kubernetes::new(
+                objects.operator.clone(),
+                namespace.clone(),
+                "parent".into(),
+                parent.unwrap(),
+                mode,
+            )
+            .activate_now(&first)
+            .await
+            .unwrap();
+            let examined = objects
+                .backend(spec("PodIdentity"), GuardMode::Enforce)
+                .examine_now(&ExamineRequest::default())
+                .await
+                .unwrap();
+            assert_eq!(
+                examined
+                    .bypasses()
+                    .iter()
+                    .any(|bypass| bypass.message.contains("delete configmaps \"parent\"")),
+                is_bypass,
+                "{examined:?}"
+            );
+        }
+    }
 }

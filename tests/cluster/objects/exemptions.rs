@@ -94,132 +94,137 @@ fn bind_cert_manager_role(kind: &str, name: &str) {
     DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &items.to_string());
 }
 
-#[tokio::test]
-async fn the_chart_exempts_cluster_accounts_but_never_workers() {
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
-    let namespace = &objects.lab.namespace;
-    bind_cert_manager_role("user", CERT_MANAGER);
-    let operator = objects.start_operator();
-    objects.declare_every("1h", spec("PodIdentity")).await;
-    objects
-        .lab
-        .lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    let mentions = |status: &WriteBoundaryStatus, text: &str| {
-        status.conditions.iter().any(|c| c.message.contains(text))
-    };
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
-    let audit = || {
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_chart_exempts_cluster_accounts_but_never_workers() {
+        let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+        let namespace = &objects.lab.namespace;
+        bind_cert_manager_role("user", CERT_MANAGER);
+        let operator = objects.start_operator();
+        objects.declare_every("1h", spec("PodIdentity")).await;
         objects
             .lab
-            .fencedlock(&["audit", "--cluster", "--output=json"])
-    };
-    let report = audit();
-    assert!(
-        report.contains("cert-manager/cert-manager may") && report.contains("guard.exemptSubjects"),
-        "{report}"
-    );
+            .lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        let mentions = |status: &WriteBoundaryStatus, text: &str| {
+            status.conditions.iter().any(|c| c.message.contains(text))
+        };
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
+        let audit = || {
+            objects
+                .lab
+                .fencedlock(&["audit", "--cluster", "--output=json"])
+        };
+        let report = audit();
+        assert!(
+            report.contains("cert-manager/cert-manager may")
+                && report.contains("guard.exemptSubjects"),
+            "{report}"
+        );
 
-    exempt(&[("user", CERT_MANAGER)]);
-    assert!(!audit().contains("cert-manager/cert-manager may"));
-    let is_listed = |boundary: Option<&WriteBoundary>| {
-        json!(boundary)["status"]["coverage"]["exempt"]
-            .to_string()
-            .contains(CERT_MANAGER)
-    };
-    objects
-        .lab
-        .until_boundary("objects", "status.coverage.exempt", is_listed)
-        .await;
-    let without_reason = format!(
-        "fencedlock.dev/exempt-subjects={}",
-        json!([{"user": CERT_MANAGER, "reason": " "}])
-    );
-    DEDICATED_PLANE.kubectl(
-        &[
-            "annotate",
-            "--overwrite",
-            "validatingadmissionpolicy/fencedlock-guard",
-            &without_reason,
-        ],
-        "",
-    );
-    let status = objects
-        .until_verdict(BoundaryVerdict::Unproven, "Inconclusive")
-        .await;
-    assert!(mentions(&status, "entry 0 needs a reason"), "{status:#?}");
-    operator.stop().await;
-
-    let [worker, neighbour] =
-        ["worker", "previous"].map(|name| format!("system:serviceaccount:{namespace}:{name}"));
-    let remote = "system:serviceaccount:elsewhere:batch";
-    crate::rbac_changes::make_possible_owner(&objects.lab, "previous");
-    DEDICATED_PLANE.kubectl(
-        &[
-            "create",
-            "rolebinding",
-            "remote",
-            "-n",
-            namespace,
-            "--role=owner-previous",
-            "--group=system:serviceaccounts:elsewhere",
-        ],
-        "",
-    );
-    // The last column is the finding, if any: whether it is attributed to the current owner.
-    let cases = [
-        ("PodIdentity", "group", "platform", None),
-        ("PodIdentity", "user", &*worker, Some(true)),
-        ("PodIdentity", "user", &*neighbour, Some(false)),
-        ("PodIdentity", "group", "system:serviceaccounts", Some(true)),
-        ("Annotation", "user", CERT_MANAGER, None),
-        ("Annotation", "user", &*worker, Some(true)),
-        ("Annotation", "user", remote, Some(false)),
-        ("Annotation", "group", "platform", None),
-    ];
-    exempt(&cases.map(|(_, kind, name, _)| (kind, name)));
-    let request = ExamineRequest {
-        owner: Some(owner(1, "worker-a", Some(objects.uid("worker-a")))),
-        ..ExamineRequest::default()
-    };
-    for (claim, kind, name, expected) in cases {
-        bind_cert_manager_role(kind, name);
-        // Its own rules change no verdict, because it would have to steal a token.
-        let rule = json!({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["delete"]});
-        let patch = json!([{"op": "add", "path": "/rules/-", "value": rule}]).to_string();
+        exempt(&[("user", CERT_MANAGER)]);
+        assert!(!audit().contains("cert-manager/cert-manager may"));
+        let is_listed = |boundary: Option<&WriteBoundary>| {
+            json!(boundary)["status"]["coverage"]["exempt"]
+                .to_string()
+                .contains(CERT_MANAGER)
+        };
+        objects
+            .lab
+            .until_boundary("objects", "status.coverage.exempt", is_listed)
+            .await;
+        let without_reason = format!(
+            "fencedlock.dev/exempt-subjects={}",
+            json!([{"user": CERT_MANAGER, "reason": " "}])
+        );
         DEDICATED_PLANE.kubectl(
             &[
-                "patch",
-                "clusterrole/cert-manager",
-                "--type=json",
-                "-p",
-                &patch,
+                "annotate",
+                "--overwrite",
+                "validatingadmissionpolicy/fencedlock-guard",
+                &without_reason,
             ],
             "",
         );
-        let examined = objects
-            .backend(spec(claim), GuardMode::Enforce)
-            .examine_now(&request)
-            .await
-            .unwrap();
-        let bypasses = examined.bypasses();
-        let finding = bypasses.first();
-        assert_eq!(
-            (
-                finding.map(|bypass| bypass.is_writer_bypass()),
-                examined.unfinished()
-            ),
-            (expected, None),
-            "{claim} {name}"
+        let status = objects
+            .until_verdict(BoundaryVerdict::Unproven, "Inconclusive")
+            .await;
+        assert!(mentions(&status, "entry 0 needs a reason"), "{status:#?}");
+        operator.stop().await;
+
+        let [worker, neighbour] =
+            ["worker", "previous"].map(|name| format!("system:serviceaccount:{namespace}:{name}"));
+        let remote = "system:serviceaccount:elsewhere:batch";
+        crate::rbac_changes::make_possible_owner(&objects.lab, "previous");
+        DEDICATED_PLANE.kubectl(
+            &[
+                "create",
+                "rolebinding",
+                "remote",
+                "-n",
+                namespace,
+                "--role=owner-previous",
+                "--group=system:serviceaccounts:elsewhere",
+            ],
+            "",
         );
-        assert!(
-            finding.is_none_or(|bypass| bypass
-                .message
-                .contains("does not apply to a possible worker")),
-            "{finding:?}"
-        );
+        // The last column is the finding, if any: whether it is attributed to the current owner.
+        let cases = [
+            ("PodIdentity", "group", "platform", None),
+            ("PodIdentity", "user", &*worker, Some(true)),
+            ("PodIdentity", "user", &*neighbour, Some(false)),
+            ("PodIdentity", "group", "system:serviceaccounts", Some(true)),
+            ("Annotation", "user", CERT_MANAGER, None),
+            ("Annotation", "user", &*worker, Some(true)),
+            ("Annotation", "user", remote, Some(false)),
+            ("Annotation", "group", "platform", None),
+        ];
+        exempt(&cases.map(|(_, kind, name, _)| (kind, name)));
+        let request = ExamineRequest {
+            owner: Some(owner(1, "worker-a", Some(objects.uid("worker-a")))),
+            ..ExamineRequest::default()
+        };
+        for (claim, kind, name, expected) in cases {
+            bind_cert_manager_role(kind, name);
+            // Its own rules change no verdict, because it would have to steal a token.
+            let rule = json!({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["delete"]});
+            let patch = json!([{"op": "add", "path": "/rules/-", "value": rule}]).to_string();
+            DEDICATED_PLANE.kubectl(
+                &[
+                    "patch",
+                    "clusterrole/cert-manager",
+                    "--type=json",
+                    "-p",
+                    &patch,
+                ],
+                "",
+            );
+            let examined = objects
+                .backend(spec(claim), GuardMode::Enforce)
+                .examine_now(&request)
+                .await
+                .unwrap();
+            let bypasses = examined.bypasses();
+            let finding = bypasses.first();
+            assert_eq!(
+                (
+                    finding.map(|bypass| bypass.is_writer_bypass()),
+                    examined.unfinished()
+                ),
+                (expected, None),
+                "{claim} {name}"
+            );
+            assert!(
+                finding.is_none_or(|bypass| bypass
+                    .message
+                    .contains("does not apply to a possible worker")),
+                "{finding:?}"
+            );
+        }
     }
 }

@@ -536,104 +536,6 @@ async fn an_unmodified_writer_is_fenced_by_the_api_server() {
     );
 }
 
-/// With proofs an hour apart, a new target is still fenced immediately, and reported as unfenced until then.
-/// Deleting and restoring a binding are also reported immediately.
-#[tokio::test]
-async fn target_and_binding_changes_are_detected_immediately() {
-    let plane = start_guarded_plane("watched").for_this_test();
-    let objects = ObjectFixture::on(plane).await;
-    let namespace = objects.lab.namespace.clone();
-    let web = objects.web();
-    let _operator = objects.start_operator();
-    let many = json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "selector": "app=web"}]});
-    objects.declare_every("1h", many).await;
-    objects
-        .lab
-        .lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
-    let a = objects.worker("worker-a").await;
-    let b = objects.worker("worker-b").await;
-    let late = json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": {"name": "late", "labels": {"app": "web"}},
-    });
-    let mut verdicts = objects.verdicts().await;
-    assert_eq!(
-        b.send("POST", web.trim_end_matches("/web"), JSON, &late)
-            .await
-            .status,
-        201
-    );
-    objects
-        .until_refused(&b, &web.replace("/web", "/late"), true)
-        .await;
-    verdicts
-        .until_reasons(&["NotActivated", "RiskAccepted"])
-        .await;
-    assert_eq!(
-        a.merge(&web.replace("/web", "/late"), data("a"))
-            .await
-            .status,
-        200
-    );
-
-    plane.kubectl(
-        &[
-            "delete",
-            "validatingadmissionpolicybinding",
-            "fencedlock-guard",
-        ],
-        "",
-    );
-    objects
-        .until_verdict(BoundaryVerdict::Violated, "GuardAltered")
-        .await;
-    plane.kubectl(&["apply", "-f", "-"], &policies());
-    // The verdict recovers only once the policy is in force again.
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
-    assert_eq!(b.merge(&web, data("late")).await.status, 403);
-    // A missing permission to watch the targets is reported.
-    plane.kubectl(
-        &[
-            "patch",
-            "role",
-            "fence-configmaps",
-            "-n",
-            &namespace,
-            "--type=json",
-            "-p",
-            r#"[{"op": "replace", "path": "/rules/0/verbs", "value": ["get", "list", "patch"]}]"#,
-        ],
-        "",
-    );
-    let again = Patch::Merge(json!({"spec": {"proof": {"interval": "10s"}}}));
-    objects
-        .lab
-        .boundaries()
-        .patch("objects", &PatchParams::default(), &again)
-        .await
-        .unwrap();
-    let reports_permission = |b: Option<&WriteBoundary>| {
-        b.and_then(|b| b.status.as_ref()).is_some_and(|status| {
-            status.conditions.iter().any(|c| {
-                c.type_ == on_boundary::GUARD_INSTALLED
-                    && c.message.contains("may not watch configmaps")
-            })
-        })
-    };
-    objects
-        .lab
-        .until_boundary("objects", "may not watch", reports_permission)
-        .await;
-}
-
 /// An owner that the guard cannot identify gets no grant. The reason is reported, and existing access is
 /// kept.
 #[tokio::test]
@@ -773,4 +675,106 @@ async fn reacquiring_process_waits_until_it_restarts() {
     objects.lab.until_active("a", 5, "worker-b").await;
     assert_eq!(b.merge(&web, data("b again")).await.status, 200);
     assert_eq!(a.merge(&web, data("late")).await.status, 403);
+}
+
+mod extended {
+    use super::*;
+
+    /// With proofs an hour apart, a new target is still fenced immediately, and reported as unfenced until then.
+    /// Deleting and restoring a binding are also reported immediately.
+    #[tokio::test]
+    async fn target_and_binding_changes_are_detected_immediately() {
+        let plane = start_guarded_plane("watched").for_this_test();
+        let objects = ObjectFixture::on(plane).await;
+        let namespace = objects.lab.namespace.clone();
+        let web = objects.web();
+        let _operator = objects.start_operator();
+        let many = json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "selector": "app=web"}]});
+        objects.declare_every("1h", many).await;
+        objects
+            .lab
+            .lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
+        let a = objects.worker("worker-a").await;
+        let b = objects.worker("worker-b").await;
+        let late = json!({
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": {"name": "late", "labels": {"app": "web"}},
+        });
+        let mut verdicts = objects.verdicts().await;
+        assert_eq!(
+            b.send("POST", web.trim_end_matches("/web"), JSON, &late)
+                .await
+                .status,
+            201
+        );
+        objects
+            .until_refused(&b, &web.replace("/web", "/late"), true)
+            .await;
+        verdicts
+            .until_reasons(&["NotActivated", "RiskAccepted"])
+            .await;
+        assert_eq!(
+            a.merge(&web.replace("/web", "/late"), data("a"))
+                .await
+                .status,
+            200
+        );
+
+        plane.kubectl(
+            &[
+                "delete",
+                "validatingadmissionpolicybinding",
+                "fencedlock-guard",
+            ],
+            "",
+        );
+        objects
+            .until_verdict(BoundaryVerdict::Violated, "GuardAltered")
+            .await;
+        plane.kubectl(&["apply", "-f", "-"], &policies());
+        // The verdict recovers only once the policy is in force again.
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
+        assert_eq!(b.merge(&web, data("late")).await.status, 403);
+        // A missing permission to watch the targets is reported.
+        plane.kubectl(
+            &[
+                "patch",
+                "role",
+                "fence-configmaps",
+                "-n",
+                &namespace,
+                "--type=json",
+                "-p",
+                r#"[{"op": "replace", "path": "/rules/0/verbs", "value": ["get", "list", "patch"]}]"#,
+            ],
+            "",
+        );
+        let again = Patch::Merge(json!({"spec": {"proof": {"interval": "10s"}}}));
+        objects
+            .lab
+            .boundaries()
+            .patch("objects", &PatchParams::default(), &again)
+            .await
+            .unwrap();
+        let reports_permission = |b: Option<&WriteBoundary>| {
+            b.and_then(|b| b.status.as_ref()).is_some_and(|status| {
+                status.conditions.iter().any(|c| {
+                    c.type_ == on_boundary::GUARD_INSTALLED
+                        && c.message.contains("may not watch configmaps")
+                })
+            })
+        };
+        objects
+            .lab
+            .until_boundary("objects", "may not watch", reports_permission)
+            .await;
+    }
 }

@@ -125,46 +125,6 @@ async fn revoke_refuses_the_leader_at_once_and_succeeds_only_after_the_drain() {
     .await;
 }
 
-/// Releasing the Lease does not move the fence, and the command's own term has no pod to admit.
-#[tokio::test(flavor = "multi_thread")]
-async fn recover_fences_the_last_leader_with_or_without_an_owner() {
-    let (fixture, _operator, first) = with_leader().await;
-    let lab = &fixture.lab;
-    lab.lease(LOCK).release().await;
-    lab.until(LOCK, "the release", |status| status.grant.is_none())
-        .await;
-    assert!(fixture.write(&first).await);
-    let recover = || start(&fixture, "recover", &["--yes", "--margin", "1000"]);
-    assert_exit(
-        recover(),
-        0,
-        &[
-            "revokes its own term",
-            "epoch 2002 is the newest",
-            "yes, proven",
-        ],
-    )
-    .await;
-    assert!(!fixture.write(&first).await);
-
-    let second = fixture.pod("second").await;
-    lab.lease(LOCK)
-        .put(Some("second"), Some(2), acquired_at(2))
-        .await;
-    lab.until_active(LOCK, 2003, "second").await;
-    assert!(fixture.write(&second).await);
-    assert_exit(
-        recover(),
-        0,
-        &[
-            "the term of \"second\" (epoch 2003) is revoked",
-            "yes, proven",
-        ],
-    )
-    .await;
-    assert!(!fixture.write(&second).await);
-}
-
 mod extended {
     use super::*;
 
@@ -270,5 +230,45 @@ mod extended {
         )
         .await;
         assert!(fixture.write(&leader).await);
+    }
+
+    /// Releasing the Lease does not move the fence, and the command's own term has no pod to admit.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn recover_fences_the_last_leader_with_or_without_an_owner() {
+        let (fixture, _operator, first) = with_leader().await;
+        let lab = &fixture.lab;
+        lab.lease(LOCK).release().await;
+        lab.until(LOCK, "the release", |status| status.grant.is_none())
+            .await;
+        assert!(fixture.write(&first).await);
+        let recover = || start(&fixture, "recover", &["--yes", "--margin", "1000"]);
+        assert_exit(
+            recover(),
+            0,
+            &[
+                "revokes its own term",
+                "epoch 2002 is the newest",
+                "yes, proven",
+            ],
+        )
+        .await;
+        assert!(!fixture.write(&first).await);
+
+        let second = fixture.pod("second").await;
+        lab.lease(LOCK)
+            .put(Some("second"), Some(2), acquired_at(2))
+            .await;
+        lab.until_active(LOCK, 2003, "second").await;
+        assert!(fixture.write(&second).await);
+        assert_exit(
+            recover(),
+            0,
+            &[
+                "the term of \"second\" (epoch 2003) is revoked",
+                "yes, proven",
+            ],
+        )
+        .await;
+        assert!(!fixture.write(&second).await);
     }
 }

@@ -334,84 +334,6 @@ async fn a_full_drain_asks_no_server_and_covers_every_new_epoch() {
     assert!(!fixture.write(&next).await);
 }
 
-#[tokio::test]
-async fn a_server_without_a_usable_list_causes_the_full_wait_and_is_named() {
-    let fixture = Fixture::new().await;
-    fixture.after_takeover(json!({})).await;
-    let next = fixture.pod("next").await;
-    let operator = &fixture.operator_pod.client;
-
-    let levels = |count: usize| format!("WaitingRequests, ExecutingRequests\n0, {count}\n");
-    let header = "ArriveTime, UserName, Verb, APIPath\n".to_owned();
-
-    for (path, status, text, cause) in [
-        (LIST, 403, String::new(), "may not get"),
-        (LIST, 200, "<html>".to_owned(), "unknown format"),
-        (LIST, 200, header, "omits the operator's own request"),
-        (COUNTS, 404, String::new(), "status 404"),
-        (COUNTS, 200, levels(65), "could delay its other clients"),
-    ] {
-        let odd = answering(operator, path, status, text);
-
-        let backend = backend_at(&fixture, &[("good", operator), ("odd", &odd)]).await;
-        for cause in ["API server odd does not list its requests", cause] {
-            until_waiting(&*backend, &next.owner(3), cause).await;
-        }
-    }
-
-    assert!(!fixture.write(&next).await);
-    let busy = answering(operator, COUNTS, 200, levels(64));
-    first_write(
-        &fixture,
-        &*backend_at(&fixture, &[("busy", &busy)]).await,
-        &next,
-        3,
-    )
-    .await;
-}
-
-#[tokio::test]
-async fn a_server_that_may_exist_beside_those_that_answer_causes_the_full_wait() {
-    let fixture = Fixture::new().await;
-    let (lab, operator) = (&fixture.lab, &fixture.operator_pod);
-    fixture.after_takeover(json!({})).await;
-    let next = fixture.pod("next").await;
-    let boundary = lab.boundaries().get(BOUNDARY).await.unwrap();
-    let pod = Some((operator.name.as_str(), operator.uid.as_str()));
-    let config = Requester::config(
-        lab.plane,
-        None,
-        &lab.admin,
-        &lab.namespace,
-        "fencedlock",
-        pod,
-    )
-    .await;
-
-    let backend = |count: usize, servers: &ApiServers| {
-        let lease = json!({"metadata": {}, "spec": {"renewTime": MicroTime(Timestamp::now())}});
-        let list = json!({"metadata": {}, "items": vec![lease; count]}).to_string();
-        let client = answering(&operator.client, IDENTITY_LEASES, 200, list);
-        let backends = BuiltInBackends::new(client).with_drain(ENDLESS);
-        backends
-            .with_servers(servers.clone())
-            .reader(&boundary)
-            .unwrap()
-    };
-    // Both addresses lead to one server, as those of a load balancer may.
-    let addresses = vec![format!("127.0.0.1:{}", lab.plane.port()); 2];
-    let balanced = ApiServers::At(addresses, Box::new(config));
-
-    for (count, servers, cause) in [
-        (0, &balanced, "their number is unknown"),
-        (2, &balanced, "not all of them could be tested"),
-        (2, &ApiServers::Configured, "only one of several"),
-    ] {
-        until_waiting(&*backend(count, servers), &next.owner(3), cause).await;
-    }
-    first_write(&fixture, &*backend(1, &balanced), &next, 3).await;
-}
-
 /// The name of the ConfigMap at which [`start_slow_link`] stops.
 const SLOW: &str = "on-its-way-to-etcd";
 /// A part of the name of the Role that the barrier creates.
@@ -529,73 +451,157 @@ async fn without_retries(fixture: &Fixture, pod: Replica, port: u16) -> Replica 
     }
 }
 
-/// The twins ask only the first server. One test has all races, because an API server is expensive to start.
-#[tokio::test]
-async fn a_write_at_a_second_server_is_awaited_even_if_it_was_cancelled_on_its_way_to_etcd() {
-    let fixture = Fixture::privileged().await;
-    let plane = fixture.lab.plane;
-    let (_, former) = fixture.after_takeover(json!({})).await;
-    let is_stopped = watch::Sender::new(false);
-    let link = start_slow_link(plane.etcd, is_stopped.clone()).await;
-    let overrides = format!(
-        "--etcd-servers-overrides=/configmaps#http://{link},rbac.authorization.k8s.io/roles#http://{link}"
-    );
-    let server = plane.start_extra_apiserver(&[&overrides]);
-    let first = &fixture.operator_pod.client;
-    let second = fixture.operator_pod.at(plane, server.port).await.client;
-    let readiness = || second.request_text(http::Request::get("/readyz").body(Vec::new()).unwrap());
-    eventually("the second server to be ready", async || readiness().await).await;
-    let asks_both = backend_at(&fixture, &[("first", first), ("second", &second)]).await;
-    let asks_first = backend_at(&fixture, &[("first", first)]).await;
+mod extended {
+    use super::*;
 
-    let mut former = without_retries(&fixture, former, server.port).await;
-    let races = [
-        ("", false),
-        ("", true),
-        ("?timeout=5s", false),
-        ("?timeout=5s", true),
-    ];
-    for (epoch, (query, is_twin)) in (3..).zip(races) {
-        let backend = if is_twin { &*asks_first } else { &*asks_both };
-        let next = fixture.pod(&format!("pod{epoch}")).await;
-        let name = format!("{SLOW}-{epoch}");
-        fixture.until_admitted(&former).await;
-
-        let path = fixture.config_maps_path() + query;
-        let request = start_request(&former, "POST", &path, &json!({"metadata": {"name": name}}));
-        drop(
-            is_stopped
-                .subscribe()
-                .wait_for(|is_stopped| *is_stopped)
-                .await,
-        );
-
-        // Without a timeout, the client hangs up.
-        if query.is_empty() {
-            if !is_twin {
-                until_waiting(backend, &next.owner(epoch), EXECUTING).await;
-            }
-            request.abort();
-        }
-        drop(request.await);
-
-        if !is_twin {
-            until_waiting(
-                backend,
-                &next.owner(epoch),
-                "second may have a cancelled write",
-            )
-            .await;
-            is_stopped.send_replace(false);
-        }
-        let successors = first_write(&fixture, backend, &next, epoch).await;
-        is_stopped.send_replace(false);
-
-        let stored = eventually("the cancelled write", async || {
-            revision(&fixture, &name).await
-        })
+    #[tokio::test]
+    async fn a_server_that_may_exist_beside_those_that_answer_causes_the_full_wait() {
+        let fixture = Fixture::new().await;
+        let (lab, operator) = (&fixture.lab, &fixture.operator_pod);
+        fixture.after_takeover(json!({})).await;
+        let next = fixture.pod("next").await;
+        let boundary = lab.boundaries().get(BOUNDARY).await.unwrap();
+        let pod = Some((operator.name.as_str(), operator.uid.as_str()));
+        let config = Requester::config(
+            lab.plane,
+            None,
+            &lab.admin,
+            &lab.namespace,
+            "fencedlock",
+            pod,
+        )
         .await;
-        assert_eq!(stored > successors, is_twin, "{query}");
-        former = without_retries(&fixture, next, server.port).await;
+
+        let backend = |count: usize, servers: &ApiServers| {
+            let lease = json!({"metadata": {}, "spec": {"renewTime": MicroTime(Timestamp::now())}});
+            let list = json!({"metadata": {}, "items": vec![lease; count]}).to_string();
+            let client = answering(&operator.client, IDENTITY_LEASES, 200, list);
+            let backends = BuiltInBackends::new(client).with_drain(ENDLESS);
+            backends
+                .with_servers(servers.clone())
+                .reader(&boundary)
+                .unwrap()
+        };
+        // Both addresses lead to one server, as those of a load balancer may.
+        let addresses = vec![format!("127.0.0.1:{}", lab.plane.port()); 2];
+        let balanced = ApiServers::At(addresses, Box::new(config));
+
+        for (count, servers, cause) in [
+            (0, &balanced, "their number is unknown"),
+            (2, &balanced, "not all of them could be tested"),
+            (2, &ApiServers::Configured, "only one of several"),
+        ] {
+            until_waiting(&*backend(count, servers), &next.owner(3), cause).await;
+        }
+        first_write(&fixture, &*backend(1, &balanced), &next, 3).await;
+    }
+
+    /// The twins ask only the first server. One test has all races, because an API server is expensive to start.
+    #[tokio::test]
+    async fn a_write_at_a_second_server_is_awaited_even_if_it_was_cancelled_on_its_way_to_etcd() {
+        let fixture = Fixture::privileged().await;
+        let plane = fixture.lab.plane;
+        let (_, former) = fixture.after_takeover(json!({})).await;
+        let is_stopped = watch::Sender::new(false);
+        let link = start_slow_link(plane.etcd, is_stopped.clone()).await;
+        let overrides = format!(
+            "--etcd-servers-overrides=/configmaps#http://{link},rbac.authorization.k8s.io/roles#http://{link}"
+        );
+        let server = plane.start_extra_apiserver(&[&overrides]);
+        let first = &fixture.operator_pod.client;
+        let second = fixture.operator_pod.at(plane, server.port).await.client;
+        let readiness =
+            || second.request_text(http::Request::get("/readyz").body(Vec::new()).unwrap());
+        eventually("the second server to be ready", async || readiness().await).await;
+        let asks_both = backend_at(&fixture, &[("first", first), ("second", &second)]).await;
+        let asks_first = backend_at(&fixture, &[("first", first)]).await;
+
+        let mut former = without_retries(&fixture, former, server.port).await;
+        let races = [
+            ("", false),
+            ("", true),
+            ("?timeout=5s", false),
+            ("?timeout=5s", true),
+        ];
+        for (epoch, (query, is_twin)) in (3..).zip(races) {
+            let backend = if is_twin { &*asks_first } else { &*asks_both };
+            let next = fixture.pod(&format!("pod{epoch}")).await;
+            let name = format!("{SLOW}-{epoch}");
+            fixture.until_admitted(&former).await;
+
+            let path = fixture.config_maps_path() + query;
+            let request =
+                start_request(&former, "POST", &path, &json!({"metadata": {"name": name}}));
+            drop(
+                is_stopped
+                    .subscribe()
+                    .wait_for(|is_stopped| *is_stopped)
+                    .await,
+            );
+
+            // Without a timeout, the client hangs up.
+            if query.is_empty() {
+                if !is_twin {
+                    until_waiting(backend, &next.owner(epoch), EXECUTING).await;
+                }
+                request.abort();
+            }
+            drop(request.await);
+
+            if !is_twin {
+                until_waiting(
+                    backend,
+                    &next.owner(epoch),
+                    "second may have a cancelled write",
+                )
+                .await;
+                is_stopped.send_replace(false);
+            }
+            let successors = first_write(&fixture, backend, &next, epoch).await;
+            is_stopped.send_replace(false);
+
+            let stored = eventually("the cancelled write", async || {
+                revision(&fixture, &name).await
+            })
+            .await;
+            assert_eq!(stored > successors, is_twin, "{query}");
+            former = without_retries(&fixture, next, server.port).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_without_a_usable_list_causes_the_full_wait_and_is_named() {
+        let fixture = Fixture::new().await;
+        fixture.after_takeover(json!({})).await;
+        let next = fixture.pod("next").await;
+        let operator = &fixture.operator_pod.client;
+
+        let levels = |count: usize| format!("WaitingRequests, ExecutingRequests\n0, {count}\n");
+        let header = "ArriveTime, UserName, Verb, APIPath\n".to_owned();
+
+        for (path, status, text, cause) in [
+            (LIST, 403, String::new(), "may not get"),
+            (LIST, 200, "<html>".to_owned(), "unknown format"),
+            (LIST, 200, header, "omits the operator's own request"),
+            (COUNTS, 404, String::new(), "status 404"),
+            (COUNTS, 200, levels(65), "could delay its other clients"),
+        ] {
+            let odd = answering(operator, path, status, text);
+
+            let backend = backend_at(&fixture, &[("good", operator), ("odd", &odd)]).await;
+            for cause in ["API server odd does not list its requests", cause] {
+                until_waiting(&*backend, &next.owner(3), cause).await;
+            }
+        }
+
+        assert!(!fixture.write(&next).await);
+        let busy = answering(operator, COUNTS, 200, levels(64));
+        first_write(
+            &fixture,
+            &*backend_at(&fixture, &[("busy", &busy)]).await,
+            &next,
+            3,
+        )
+        .await;
     }
 }

@@ -133,152 +133,6 @@ async fn terminate(fixture: &Fixture, pod: &Replica) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_controller_without_its_election_is_reported_until_a_pod_is_elected() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let operator = start_operator(&fixture, Duration::ZERO);
-    let former = enforce(&fixture, json!({})).await;
-    let is_enforced = |status: &FencedLockStatus| status.verdict == Some(Verdict::Enforced);
-    lab.until(LOCK, "Enforced", is_enforced).await;
-
-    let unelected = running(&fixture, "b").await;
-    lab.lease(LOCK).release().await;
-    fixture.force_delete(&former).await;
-    assert!(!fixture.write(&unelected).await);
-    until_locked_out(&fixture).await;
-
-    let table = lab
-        .plane
-        .kubectl(&["get", "fl", LOCK, "-n", &lab.namespace], "");
-    assert!(
-        table.contains(" Enforced ") && table.contains(" WritesWithoutClaim"),
-        "{table}"
-    );
-    let account = format!("ServiceAccount {}/{ACCOUNT}", lab.namespace);
-    let status = lab.fencedlock(&["status", LOCK]);
-    assert!(
-        status.starts_with("The data is protected, but an application is locked out")
-            && status.contains("leader election"),
-        "{status}"
-    );
-    let fixes = lab.fencedlock(&["status", LOCK, "--fixes"]);
-    assert!(fixes.contains("mode: \"Observe\""), "{fixes}");
-    let note = lab.until_event("WritesWithoutClaim", LOCK).await;
-    assert!(note.contains(&account), "{note}");
-    let series = r#"fencedlock_lock_problem{problem="WritesWithoutClaim","#;
-    serving::until(&operator, "/metrics", |_, page| page.contains(series)).await;
-
-    // A lasting lock-out causes no write, and a restart of the operator neither ends it nor announces it again.
-    after_polls(&fixture, POLLS_BEYOND_GRACE).await;
-    let before = versions(&fixture).await;
-    after_polls(&fixture, POLLS_BEYOND_GRACE).await;
-    assert_eq!(versions(&fixture).await, before);
-    operator.stop().await;
-    let operator = start_operator(&fixture, Duration::ZERO);
-    after_polls(&fixture, POLLS_BEYOND_GRACE).await;
-    serving::until(&operator, "/metrics", |_, page| page.contains(series)).await;
-    assert_eq!(lock_out_events(&fixture).await, 1);
-
-    acquire(&fixture, "b", 1).await;
-    until_cleared(&fixture).await;
-    fixture.until_admitted(&unelected).await;
-    serving::until(&operator, "/metrics", |_, page| !page.contains(series)).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_crash_loop_is_reported_with_a_lapsed_or_deleted_lease_until_nothing_is_refused() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let _operator = start_operator(&fixture, Duration::ZERO);
-    let former = enforce(&fixture, json!({})).await;
-    fixture.force_delete(&former).await;
-
-    let crashing = fixture.pod("b").await;
-    let backoff = json!({"waiting": {"reason": "CrashLoopBackOff"}});
-    fixture.report_status(&crashing, "Running", backoff).await;
-    lab.lease(LOCK).expire().await;
-    until_locked_out(&fixture).await;
-    fixture.force_delete(&crashing).await;
-    until_cleared(&fixture).await;
-
-    lab.lease(LOCK).delete().await;
-    let unelected = running(&fixture, "c").await;
-    until_locked_out(&fixture).await;
-    lab.patch_boundary(BOUNDARY, json!({"mode": "Observe"}))
-        .await;
-    fixture.until_admitted(&unelected).await;
-    lab.until(LOCK, "only mode Observe", |status| {
-        let mut problems = status.problems.iter();
-        !is_locked_out(status) && problems.any(|problem| problem.reason == Reason::Observing)
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn pods_that_are_admitted_pending_terminating_or_finished_are_not_locked_out() {
-    let fixture = Fixture::new().await;
-    let _operator = start_operator(&fixture, Duration::ZERO);
-    let last_owner = enforce(&fixture, json!({})).await;
-    let pending = fixture.pod("pending").await;
-    terminate(&fixture, &running(&fixture, "terminating").await).await;
-    let finished = fixture.pod("finished").await;
-    let exit = json!({"terminated": {"exitCode": 0}});
-    fixture.report_status(&finished, "Succeeded", exit).await;
-
-    fixture.lab.lease(LOCK).release().await;
-    assert_quiet(&fixture, POLLS_BEYOND_GRACE, "the last owner runs").await;
-    assert!(fixture.write(&last_owner).await);
-    fixture.force_delete(&last_owner).await;
-    assert_quiet(&fixture, POLLS_BEYOND_GRACE, "scaled to zero").await;
-
-    fixture
-        .report_status(&pending, "Running", json!({"running": {}}))
-        .await;
-    until_locked_out(&fixture).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_long_lease_and_a_drain_may_outlast_the_grace_period() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let _operator = start_operator(&fixture, ENDLESS);
-    let former = enforce(&fixture, json!({"inFlight": "FullDrain"})).await;
-    let next = running(&fixture, "b").await;
-
-    let long = Patch::Merge(json!({"spec": {"leaseDurationSeconds": 137}}));
-    let leases = lab.lease(LOCK).api;
-    leases
-        .patch(LOCK, &Default::default(), &long)
-        .await
-        .unwrap();
-    fixture.force_delete(&former).await;
-    assert_quiet(&fixture, POLLS_BEYOND_GRACE, "the Lease has not expired").await;
-
-    acquire(&fixture, "b", 1).await;
-    lab.until_condition(LOCK, "EpochActive", "False", "Draining")
-        .await;
-    assert_quiet(&fixture, POLLS_BEYOND_GRACE, "draining").await;
-    assert!(!fixture.write(&next).await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn refusing_only_former_owners_locks_out_only_those() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let _operator = start_operator(&fixture, Duration::ZERO);
-    enforce(&fixture, json!({"refuse": "FormerOwners"})).await;
-    let unelected = running(&fixture, "b").await;
-    lab.lease(LOCK).release().await;
-    assert_quiet(&fixture, POLLS_BEYOND_GRACE, "no pod is refused").await;
-    assert!(fixture.write(&unelected).await);
-
-    acquire(&fixture, "b", 1).await;
-    lab.until_active(LOCK, 2, "b").await;
-    lab.lease(LOCK).release().await;
-    until_locked_out(&fixture).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn opening_the_guard_in_an_emergency_ends_a_lock_out() {
     let fixture = Fixture::new().await;
     let lab = &fixture.lab;
@@ -313,4 +167,154 @@ async fn a_rollout_with_a_restart_of_the_operator_is_quiet_with_the_default_time
     acquire(&fixture, "b", 1).await;
     lab.until_active(LOCK, 2, "b").await;
     assert_quiet(&fixture, 0, "after the election").await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_controller_without_its_election_is_reported_until_a_pod_is_elected() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let operator = start_operator(&fixture, Duration::ZERO);
+        let former = enforce(&fixture, json!({})).await;
+        let is_enforced = |status: &FencedLockStatus| status.verdict == Some(Verdict::Enforced);
+        lab.until(LOCK, "Enforced", is_enforced).await;
+
+        let unelected = running(&fixture, "b").await;
+        lab.lease(LOCK).release().await;
+        fixture.force_delete(&former).await;
+        assert!(!fixture.write(&unelected).await);
+        until_locked_out(&fixture).await;
+
+        let table = lab
+            .plane
+            .kubectl(&["get", "fl", LOCK, "-n", &lab.namespace], "");
+        assert!(
+            table.contains(" Enforced ") && table.contains(" WritesWithoutClaim"),
+            "{table}"
+        );
+        let account = format!("ServiceAccount {}/{ACCOUNT}", lab.namespace);
+        let status = lab.fencedlock(&["status", LOCK]);
+        assert!(
+            status.starts_with("The data is protected, but an application is locked out")
+                && status.contains("leader election"),
+            "{status}"
+        );
+        let fixes = lab.fencedlock(&["status", LOCK, "--fixes"]);
+        assert!(fixes.contains("mode: \"Observe\""), "{fixes}");
+        let note = lab.until_event("WritesWithoutClaim", LOCK).await;
+        assert!(note.contains(&account), "{note}");
+        let series = r#"fencedlock_lock_problem{problem="WritesWithoutClaim","#;
+        serving::until(&operator, "/metrics", |_, page| page.contains(series)).await;
+
+        // A lasting lock-out causes no write, and a restart of the operator neither ends it nor announces it again.
+        after_polls(&fixture, POLLS_BEYOND_GRACE).await;
+        let before = versions(&fixture).await;
+        after_polls(&fixture, POLLS_BEYOND_GRACE).await;
+        assert_eq!(versions(&fixture).await, before);
+        operator.stop().await;
+        let operator = start_operator(&fixture, Duration::ZERO);
+        after_polls(&fixture, POLLS_BEYOND_GRACE).await;
+        serving::until(&operator, "/metrics", |_, page| page.contains(series)).await;
+        assert_eq!(lock_out_events(&fixture).await, 1);
+
+        acquire(&fixture, "b", 1).await;
+        until_cleared(&fixture).await;
+        fixture.until_admitted(&unelected).await;
+        serving::until(&operator, "/metrics", |_, page| !page.contains(series)).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn pods_that_are_admitted_pending_terminating_or_finished_are_not_locked_out() {
+        let fixture = Fixture::new().await;
+        let _operator = start_operator(&fixture, Duration::ZERO);
+        let last_owner = enforce(&fixture, json!({})).await;
+        let pending = fixture.pod("pending").await;
+        terminate(&fixture, &running(&fixture, "terminating").await).await;
+        let finished = fixture.pod("finished").await;
+        let exit = json!({"terminated": {"exitCode": 0}});
+        fixture.report_status(&finished, "Succeeded", exit).await;
+
+        fixture.lab.lease(LOCK).release().await;
+        assert_quiet(&fixture, POLLS_BEYOND_GRACE, "the last owner runs").await;
+        assert!(fixture.write(&last_owner).await);
+        fixture.force_delete(&last_owner).await;
+        assert_quiet(&fixture, POLLS_BEYOND_GRACE, "scaled to zero").await;
+
+        fixture
+            .report_status(&pending, "Running", json!({"running": {}}))
+            .await;
+        until_locked_out(&fixture).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_long_lease_and_a_drain_may_outlast_the_grace_period() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let _operator = start_operator(&fixture, ENDLESS);
+        let former = enforce(&fixture, json!({"inFlight": "FullDrain"})).await;
+        let next = running(&fixture, "b").await;
+
+        let long = Patch::Merge(json!({"spec": {"leaseDurationSeconds": 137}}));
+        let leases = lab.lease(LOCK).api;
+        leases
+            .patch(LOCK, &Default::default(), &long)
+            .await
+            .unwrap();
+        fixture.force_delete(&former).await;
+        assert_quiet(&fixture, POLLS_BEYOND_GRACE, "the Lease has not expired").await;
+
+        acquire(&fixture, "b", 1).await;
+        lab.until_condition(LOCK, "EpochActive", "False", "Draining")
+            .await;
+        assert_quiet(&fixture, POLLS_BEYOND_GRACE, "draining").await;
+        assert!(!fixture.write(&next).await);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn refusing_only_former_owners_locks_out_only_those() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let _operator = start_operator(&fixture, Duration::ZERO);
+        enforce(&fixture, json!({"refuse": "FormerOwners"})).await;
+        let unelected = running(&fixture, "b").await;
+        lab.lease(LOCK).release().await;
+        assert_quiet(&fixture, POLLS_BEYOND_GRACE, "no pod is refused").await;
+        assert!(fixture.write(&unelected).await);
+
+        acquire(&fixture, "b", 1).await;
+        lab.until_active(LOCK, 2, "b").await;
+        lab.lease(LOCK).release().await;
+        until_locked_out(&fixture).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_crash_loop_is_reported_with_a_lapsed_or_deleted_lease_until_nothing_is_refused() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let _operator = start_operator(&fixture, Duration::ZERO);
+        let former = enforce(&fixture, json!({})).await;
+        fixture.force_delete(&former).await;
+
+        let crashing = fixture.pod("b").await;
+        let backoff = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+        fixture.report_status(&crashing, "Running", backoff).await;
+        lab.lease(LOCK).expire().await;
+        until_locked_out(&fixture).await;
+        fixture.force_delete(&crashing).await;
+        until_cleared(&fixture).await;
+
+        lab.lease(LOCK).delete().await;
+        let unelected = running(&fixture, "c").await;
+        until_locked_out(&fixture).await;
+        lab.patch_boundary(BOUNDARY, json!({"mode": "Observe"}))
+            .await;
+        fixture.until_admitted(&unelected).await;
+        lab.until(LOCK, "only mode Observe", |status| {
+            let mut problems = status.problems.iter();
+            !is_locked_out(status) && problems.any(|problem| problem.reason == Reason::Observing)
+        })
+        .await;
+    }
 }

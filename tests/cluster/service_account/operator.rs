@@ -156,63 +156,6 @@ async fn a_draining_grant_is_shown_without_a_warning_and_the_lock_stays_enforced
     );
 }
 
-#[tokio::test]
-async fn an_unconfirmed_api_server_withdraws_the_contract_before_the_grant() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let proxy = Proxy::to(([127, 0, 0, 1], lab.plane.port()).into()).await;
-    let second = fixture
-        .operator_pod
-        .at(lab.plane, proxy.address.port())
-        .await
-        .client;
-    let servers = vec![
-        ("first".into(), fixture.operator_pod.client.clone()),
-        ("second".into(), second),
-    ];
-    let _operator = start_operator(&fixture, &lab.namespace, ApiServers::These(servers));
-    let (former, next) = enforce(&fixture).await;
-    let lock = lab.locks().get(LOCK).await.unwrap();
-    let boundary = lab.boundaries().get(BOUNDARY).await.unwrap();
-    let contract = |boundary: &WriteBoundary| boundary.status.as_ref()?.contract;
-    assert_eq!(contract(&boundary), Some(Contract::AfterActivation));
-
-    proxy.refuse(true);
-    acquire(lab, "b", 1).await;
-    lab.until_active(LOCK, 2, "b").await;
-    assert!(fixture.write(&next).await && !fixture.write(&former).await);
-    // All three kinds are in one etcd, so their versions share an order.
-    let opened = version(&fixture.roles().get(&fixture.role_name()).await.unwrap());
-    let boundaries = history(lab.boundaries(), &boundary).await;
-    let before_opening = boundaries
-        .iter()
-        .rposition(|boundary| version(boundary) < opened)
-        .unwrap();
-    assert!(
-        boundaries[before_opening..]
-            .iter()
-            .all(|boundary| contract(boundary).is_none())
-    );
-    let locks = history(lab.locks(), &lock).await;
-    let before_opening = locks
-        .iter()
-        .rposition(|lock| version(lock) < opened)
-        .unwrap();
-    assert!(!is_active(
-        locks[before_opening].status.as_ref().unwrap(),
-        2,
-        "b"
-    ));
-    assert!(
-        locks[before_opening..]
-            .iter()
-            .all(|lock| verdict(lock) == Some(Verdict::Unproven))
-    );
-
-    proxy.refuse(false);
-    until_enforced(lab).await;
-}
-
 /// Two equal polls do not show that nothing happened: a Role can be created, proven and deleted between them.
 #[tokio::test]
 async fn a_missing_role_is_reported_at_every_poll() {
@@ -299,58 +242,6 @@ async fn enforce_waits_for_enrolment_an_identified_owner_and_a_single_lease() {
     lab.lease("other").delete().await;
     until_enforced(lab).await;
     assert!(!fixture.write(&standby).await);
-}
-
-/// As with cert-manager, the identity has a suffix and the Lease is in another namespace than the pods.
-#[tokio::test]
-async fn a_suffixed_holder_in_another_namespace_is_fenced_in_the_middle_of_its_term() {
-    let fixture = Fixture::new().await;
-    let pods = &fixture.lab.namespace;
-    let namespace = format!("{pods}-election");
-    let lab = &Lab {
-        plane: fixture.lab.plane,
-        namespace: namespace.clone(),
-        admin: fixture.lab.admin.clone(),
-    };
-    lab.create_namespace(&namespace).await;
-    let values = format!(
-        "namespaces={{{pods},{namespace}}},guard.writers[0].serviceAccount={pods}/{ACCOUNT},\
-         guard.writers[0].lock={namespace}/{LOCK}"
-    );
-    fixture
-        .lab
-        .apply_templates("fencedlock", &["rbac", "writers"], &["--set", &values]);
-    let short = fixture.pod("cm").await;
-    let long = fixture.pod("cm-x").await;
-    let _operator = start_operator(&fixture, &namespace, ApiServers::Configured);
-    let holder = |replica: &Replica| format!("{}-external-cert-manager-controller", replica.name);
-    acquire(lab, &holder(&long), 0).await;
-    let lock = json!({
-        "class": "CorrectnessCritical",
-        "purpose": "a test",
-        "coordinator": {"lease": {"name": LOCK, "podNamespace": pods}},
-        "writeBoundaries": [BOUNDARY],
-    });
-    lab.declare_spec(LOCK, lock).await;
-    lab.until_active(LOCK, 1, &holder(&long)).await;
-
-    let boundary = json!({
-        "lockRef": {"name": LOCK},
-        "type": "ServiceAccount",
-        "mode": "Enforce",
-        "serviceAccount": {"name": ACCOUNT},
-    });
-    lab.declare_boundary(BOUNDARY, boundary).await;
-    until_enforced(lab).await;
-    assert!(fixture.write(&long).await && !fixture.write(&short).await);
-
-    // The remaining pod's name is also a prefix of the identity, but it must not inherit the term.
-    fixture.force_delete(&long).await;
-    let gone = until_reason(lab, "HolderGone").await;
-    assert!(is_active(&gone.status.unwrap(), 1, &holder(&long)) && !fixture.write(&short).await);
-    acquire(lab, &holder(&short), 1).await;
-    lab.until_active(LOCK, 2, &holder(&short)).await;
-    assert!(fixture.write(&short).await);
 }
 
 #[tokio::test]
@@ -469,5 +360,117 @@ mod extended {
                 .any(|name| name == "epoch:1"),
             "{rules:?}"
         );
+    }
+
+    /// As with cert-manager, the identity has a suffix and the Lease is in another namespace than the pods.
+    #[tokio::test]
+    async fn a_suffixed_holder_in_another_namespace_is_fenced_in_the_middle_of_its_term() {
+        let fixture = Fixture::new().await;
+        let pods = &fixture.lab.namespace;
+        let namespace = format!("{pods}-election");
+        let lab = &Lab {
+            plane: fixture.lab.plane,
+            namespace: namespace.clone(),
+            admin: fixture.lab.admin.clone(),
+        };
+        lab.create_namespace(&namespace).await;
+        let values = format!(
+            "namespaces={{{pods},{namespace}}},guard.writers[0].serviceAccount={pods}/{ACCOUNT},\
+             guard.writers[0].lock={namespace}/{LOCK}"
+        );
+        fixture
+            .lab
+            .apply_templates("fencedlock", &["rbac", "writers"], &["--set", &values]);
+        let short = fixture.pod("cm").await;
+        let long = fixture.pod("cm-x").await;
+        let _operator = start_operator(&fixture, &namespace, ApiServers::Configured);
+        let holder =
+            |replica: &Replica| format!("{}-external-cert-manager-controller", replica.name);
+        acquire(lab, &holder(&long), 0).await;
+        let lock = json!({
+            "class": "CorrectnessCritical",
+            "purpose": "a test",
+            "coordinator": {"lease": {"name": LOCK, "podNamespace": pods}},
+            "writeBoundaries": [BOUNDARY],
+        });
+        lab.declare_spec(LOCK, lock).await;
+        lab.until_active(LOCK, 1, &holder(&long)).await;
+
+        let boundary = json!({
+            "lockRef": {"name": LOCK},
+            "type": "ServiceAccount",
+            "mode": "Enforce",
+            "serviceAccount": {"name": ACCOUNT},
+        });
+        lab.declare_boundary(BOUNDARY, boundary).await;
+        until_enforced(lab).await;
+        assert!(fixture.write(&long).await && !fixture.write(&short).await);
+
+        // The remaining pod's name is also a prefix of the identity, but it must not inherit the term.
+        fixture.force_delete(&long).await;
+        let gone = until_reason(lab, "HolderGone").await;
+        assert!(
+            is_active(&gone.status.unwrap(), 1, &holder(&long)) && !fixture.write(&short).await
+        );
+        acquire(lab, &holder(&short), 1).await;
+        lab.until_active(LOCK, 2, &holder(&short)).await;
+        assert!(fixture.write(&short).await);
+    }
+
+    #[tokio::test]
+    async fn an_unconfirmed_api_server_withdraws_the_contract_before_the_grant() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let proxy = Proxy::to(([127, 0, 0, 1], lab.plane.port()).into()).await;
+        let second = fixture
+            .operator_pod
+            .at(lab.plane, proxy.address.port())
+            .await
+            .client;
+        let servers = vec![
+            ("first".into(), fixture.operator_pod.client.clone()),
+            ("second".into(), second),
+        ];
+        let _operator = start_operator(&fixture, &lab.namespace, ApiServers::These(servers));
+        let (former, next) = enforce(&fixture).await;
+        let lock = lab.locks().get(LOCK).await.unwrap();
+        let boundary = lab.boundaries().get(BOUNDARY).await.unwrap();
+        let contract = |boundary: &WriteBoundary| boundary.status.as_ref()?.contract;
+        assert_eq!(contract(&boundary), Some(Contract::AfterActivation));
+
+        proxy.refuse(true);
+        acquire(lab, "b", 1).await;
+        lab.until_active(LOCK, 2, "b").await;
+        assert!(fixture.write(&next).await && !fixture.write(&former).await);
+        // All three kinds are in one etcd, so their versions share an order.
+        let opened = version(&fixture.roles().get(&fixture.role_name()).await.unwrap());
+        let boundaries = history(lab.boundaries(), &boundary).await;
+        let before_opening = boundaries
+            .iter()
+            .rposition(|boundary| version(boundary) < opened)
+            .unwrap();
+        assert!(
+            boundaries[before_opening..]
+                .iter()
+                .all(|boundary| contract(boundary).is_none())
+        );
+        let locks = history(lab.locks(), &lock).await;
+        let before_opening = locks
+            .iter()
+            .rposition(|lock| version(lock) < opened)
+            .unwrap();
+        assert!(!is_active(
+            locks[before_opening].status.as_ref().unwrap(),
+            2,
+            "b"
+        ));
+        assert!(
+            locks[before_opening..]
+                .iter()
+                .all(|lock| verdict(lock) == Some(Verdict::Unproven))
+        );
+
+        proxy.refuse(false);
+        until_enforced(lab).await;
     }
 }

@@ -90,40 +90,6 @@ async fn the_first_proof_waits_for_a_drain_and_later_ones_write_nothing() {
     );
 }
 
-#[tokio::test]
-async fn an_altered_guard_is_reported_and_drains_again_after_its_repair() {
-    let fixture = Fixture::new().await;
-    let (former, owner) = fixture.after_takeover(json!({})).await;
-    let backend = fixture.backend(Duration::ZERO).await;
-    until_proven(&*backend).await;
-
-    // To RBAC, an empty list means all names.
-    fixture.overwrite_fence(&[]).await;
-    fixture.until_admitted(&former).await;
-    assert!(alteration(&*backend).await.contains("was changed"));
-    assert!(matches!(
-        backend.activate(&owner.owner(2), false).await,
-        Ok(Handover::WithdrawContract(_))
-    ));
-    assert_proof_needs_a_drain(&fixture).await;
-
-    fixture
-        .roles()
-        .delete(&fixture.role_name(), &Default::default())
-        .await
-        .unwrap();
-    assert!(alteration(&*backend).await.contains("is missing"));
-    activate(&*backend, &owner.owner(2)).await;
-    assert_proof_needs_a_drain(&fixture).await;
-
-    // No probe detects this defect.
-    fixture.install_defect(r"\*/\*", "*");
-    assert!(alteration(&*backend).await.contains("resourceRules"));
-    fixture.install(str::to_owned);
-    assert_proof_needs_a_drain(&fixture).await;
-    assert!(!fixture.write(&former).await);
-}
-
 /// The Role and the policy are intact, so only a probe can detect this.
 #[tokio::test]
 async fn a_probe_detects_another_role_that_admits_every_pod() {
@@ -159,4 +125,42 @@ async fn a_probe_detects_another_role_that_admits_every_pod() {
         matches!(outcome, Some(Outcome::Failed(ProbeFailure::Accepted, _))),
         "{examination:?}"
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_altered_guard_is_reported_and_drains_again_after_its_repair() {
+        let fixture = Fixture::new().await;
+        let (former, owner) = fixture.after_takeover(json!({})).await;
+        let backend = fixture.backend(Duration::ZERO).await;
+        until_proven(&*backend).await;
+
+        // To RBAC, an empty list means all names.
+        fixture.overwrite_fence(&[]).await;
+        fixture.until_admitted(&former).await;
+        assert!(alteration(&*backend).await.contains("was changed"));
+        assert!(matches!(
+            backend.activate(&owner.owner(2), false).await,
+            Ok(Handover::WithdrawContract(_))
+        ));
+        assert_proof_needs_a_drain(&fixture).await;
+
+        fixture
+            .roles()
+            .delete(&fixture.role_name(), &Default::default())
+            .await
+            .unwrap();
+        assert!(alteration(&*backend).await.contains("is missing"));
+        activate(&*backend, &owner.owner(2)).await;
+        assert_proof_needs_a_drain(&fixture).await;
+
+        // No probe detects this defect.
+        fixture.install_defect(r"\*/\*", "*");
+        assert!(alteration(&*backend).await.contains("resourceRules"));
+        fixture.install(str::to_owned);
+        assert_proof_needs_a_drain(&fixture).await;
+        assert!(!fixture.write(&former).await);
+    }
 }

@@ -166,27 +166,6 @@ async fn a_restarted_container_that_continued_its_term_is_held_back_and_its_pred
 }
 
 #[tokio::test]
-async fn a_takeover_that_no_operator_saw_is_dated_by_the_successors_acquisition() {
-    // The second restart is within the clock margin.
-    for (restarted, may_lead) in [(50, true), (43, false)] {
-        let (election, operator) = Election::start("a", json!({})).await;
-        operator.stop().await;
-        election.acquire("b", 1, 40).await;
-        election.restart(&election.a, restarted).await;
-        let _operator = election.fixture.operator(Duration::ZERO).await;
-        election.until_leading("b", &election.b).await;
-        election.acquire("a", 2, 60).await;
-        if may_lead {
-            election.until_leading("a", &election.a).await;
-        } else {
-            election.until_held_back("ProcessReused").await;
-        }
-        election.until_refused(&election.b).await;
-        assert_eq!(election.fixture.write(&election.a).await, may_lead);
-    }
-}
-
-#[tokio::test]
 async fn the_former_owner_is_refused_whatever_keeps_its_successor_out() {
     let (election, _operator) = Election::start("a", json!({})).await;
     let fixture = &election.fixture;
@@ -264,4 +243,29 @@ async fn the_successor_of_a_crashed_leader_waits_the_full_time_only_in_the_same_
 
     election.acquire(&process("b", 1), 2, 80).await;
     election.until_leading(&process("b", 1), &election.b).await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_takeover_that_no_operator_saw_is_dated_by_the_successors_acquisition() {
+        // The second restart is within the clock margin.
+        for (restarted, may_lead) in [(50, true), (43, false)] {
+            let (election, operator) = Election::start("a", json!({})).await;
+            operator.stop().await;
+            election.acquire("b", 1, 40).await;
+            election.restart(&election.a, restarted).await;
+            let _operator = election.fixture.operator(Duration::ZERO).await;
+            election.until_leading("b", &election.b).await;
+            election.acquire("a", 2, 60).await;
+            if may_lead {
+                election.until_leading("a", &election.a).await;
+            } else {
+                election.until_held_back("ProcessReused").await;
+            }
+            election.until_refused(&election.b).await;
+            assert_eq!(election.fixture.write(&election.a).await, may_lead);
+        }
+    }
 }

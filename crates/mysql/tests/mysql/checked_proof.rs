@@ -110,51 +110,6 @@ async fn the_guard_is_proven_without_a_privilege_on_the_applications_objects() {
 }
 
 #[tokio::test]
-async fn every_change_of_the_guard_is_noticed_and_repaired() {
-    let server = Server::new();
-    let backend = server.checking("Enforce").with_poll_period(POLL_PERIOD);
-    let mut follower = Follower::new(&backend);
-    prove(&backend).await;
-    let mut worker = server.session("worker").await;
-    let (former, current) = (
-        worker.take_checked("k").await.unwrap(),
-        worker.take_checked("k").await.unwrap(),
-    );
-    let id = server.sql("select id from fencedlock.guards where lock_name = 'team/a'");
-    for change in [
-        "drop procedure fencedlock.enter; create definer = fencedlock_guard procedure fencedlock.enter(claims blob) do 0",
-        "drop procedure fencedlock.take_checked",
-        "drop procedure fencedlock.begin_hold",
-        "drop procedure fencedlock.end_hold; create definer = fencedlock_guard procedure fencedlock.end_hold() do 0",
-        "drop procedure fencedlock.begin_checked; create definer = fencedlock_guard procedure fencedlock.begin_checked(claims blob) \
-         sql security invoker start transaction",
-        "drop table fencedlock.ended_holds",
-        "update fencedlock.check_modes set is_enforced = false",
-        "drop table fencedlock.check_modes",
-        "update fencedlock.guards set key_writers = '\\nworker\\n'",
-        &format!("drop table fencedlock.log_{id}_enter"),
-    ] {
-        follower.has_changed().await;
-        server.sql(change);
-        assert!(follower.has_changed().await, "{change}");
-        let report = backend.report(&known()).await.unwrap();
-        assert!(
-            report.guard_altered().is_some() && !is_proven(&report),
-            "{change}: {report:#?}"
-        );
-        let report = backend.report(&repair()).await.unwrap();
-        assert!(is_proven(&report), "{change}: {report:#?}");
-        assert_eq!(
-            [
-                worker.write_checked(&former).await,
-                worker.write_checked(&current).await
-            ],
-            [NOT_OWNER, OK]
-        );
-    }
-}
-
-#[tokio::test]
 async fn the_proof_finds_each_defect() {
     let server = Server::new();
     for (original, defect) in [
@@ -327,4 +282,53 @@ async fn procedures_that_depend_on_a_former_login_are_reported() {
     let mut worker = server.session("worker").await;
     let claim = worker.take_checked("k").await.unwrap();
     assert_eq!(worker.write_checked(&claim).await, OK);
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn every_change_of_the_guard_is_noticed_and_repaired() {
+        let server = Server::new();
+        let backend = server.checking("Enforce").with_poll_period(POLL_PERIOD);
+        let mut follower = Follower::new(&backend);
+        prove(&backend).await;
+        let mut worker = server.session("worker").await;
+        let (former, current) = (
+            worker.take_checked("k").await.unwrap(),
+            worker.take_checked("k").await.unwrap(),
+        );
+        let id = server.sql("select id from fencedlock.guards where lock_name = 'team/a'");
+        for change in [
+            "drop procedure fencedlock.enter; create definer = fencedlock_guard procedure fencedlock.enter(claims blob) do 0",
+            "drop procedure fencedlock.take_checked",
+            "drop procedure fencedlock.begin_hold",
+            "drop procedure fencedlock.end_hold; create definer = fencedlock_guard procedure fencedlock.end_hold() do 0",
+            "drop procedure fencedlock.begin_checked; create definer = fencedlock_guard procedure fencedlock.begin_checked(claims blob) \
+             sql security invoker start transaction",
+            "drop table fencedlock.ended_holds",
+            "update fencedlock.check_modes set is_enforced = false",
+            "drop table fencedlock.check_modes",
+            "update fencedlock.guards set key_writers = '\\nworker\\n'",
+            &format!("drop table fencedlock.log_{id}_enter"),
+        ] {
+            follower.has_changed().await;
+            server.sql(change);
+            assert!(follower.has_changed().await, "{change}");
+            let report = backend.report(&known()).await.unwrap();
+            assert!(
+                report.guard_altered().is_some() && !is_proven(&report),
+                "{change}: {report:#?}"
+            );
+            let report = backend.report(&repair()).await.unwrap();
+            assert!(is_proven(&report), "{change}: {report:#?}");
+            assert_eq!(
+                [
+                    worker.write_checked(&former).await,
+                    worker.write_checked(&current).await
+                ],
+                [NOT_OWNER, OK]
+            );
+        }
+    }
 }

@@ -34,61 +34,6 @@ async fn assert_follows(primary: &Server, replica: &Server) {
 }
 
 #[tokio::test]
-async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
-    let primary = Server::new();
-    let mut replicas = Vec::new();
-    for filter in [
-        "--replicate-do-db=app",
-        "--replicate-ignore-db=fencedlock",
-        "--replicate-wild-do-table=app.%",
-        "--replicate-do-db=app --replicate-do-db=fencedlock",
-    ] {
-        replicas.push(replica(&primary, filter).await);
-    }
-    replicas[2].sql("create schema fencedlock");
-    primary.sql("use app; create table u like t");
-    let declared = |mode| {
-        let tables = ["t", "u"].map(|name| json!({"schema": "app", "name": name}));
-        let mut declared = boundary(
-            mode,
-            json!({"tables": null, "sharedTables": tables, "sharedWith": ["web"]}),
-        );
-        declared["spec"]["acceptSideEffects"] = json!(["FilteredReplicas"]);
-        declared
-    };
-    // The URL names the application's schema, which makes it the session's current one.
-    let url = primary.url("fencedlock") + "/app";
-    // Some replicas skip the statements on accounts.
-    primary.sql("create user second");
-    let script = print(&declared("Observe"), &["--database-epochs"]);
-    primary.sql(&(script.replace("`fencedlock`@`%`", "`second`@`%`") + &script));
-    primary.sql("drop user second");
-    for mode in ["Observe", "Enforce", "Observe", "Observe"] {
-        let backend = backend_at(url.clone(), None, &declared(mode));
-        assert_eq!(
-            examine(&backend.with_database_epochs(Some(true)))
-                .await
-                .unfinished(),
-            None
-        );
-        let mut worker = primary.session("worker").await;
-        let claim = worker.hold("k").await;
-        worker.end_hold(&claim, true).await;
-        for replica in &replicas {
-            assert_follows(&primary, replica).await;
-        }
-    }
-    Server::guard_command(
-        &(primary.url("admin") + "/app"),
-        &["remove", "db", "-n", "team", "--purge"],
-    )
-    .unwrap();
-    for replica in &replicas {
-        assert_follows(&primary, replica).await;
-    }
-}
-
-#[tokio::test]
 async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() {
     let primary = Server::new();
     let replica = replica(&primary, "--replicate-wild-do-table=app.%").await;
@@ -124,4 +69,63 @@ async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() 
     // The twin: the accepted effect is real.
     examine(&backend.accepting(&["FilteredReplicas", "SnapshotConflicts"])).await;
     eventually("the replica to stop", async || has_stopped(&replica)).await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
+        let primary = Server::new();
+        let mut replicas = Vec::new();
+        for filter in [
+            "--replicate-do-db=app",
+            "--replicate-ignore-db=fencedlock",
+            "--replicate-wild-do-table=app.%",
+            "--replicate-do-db=app --replicate-do-db=fencedlock",
+        ] {
+            replicas.push(replica(&primary, filter).await);
+        }
+        replicas[2].sql("create schema fencedlock");
+        primary.sql("use app; create table u like t");
+        let declared = |mode| {
+            let tables = ["t", "u"].map(|name| json!({"schema": "app", "name": name}));
+            let mut declared = boundary(
+                mode,
+                json!({"tables": null, "sharedTables": tables, "sharedWith": ["web"]}),
+            );
+            declared["spec"]["acceptSideEffects"] = json!(["FilteredReplicas"]);
+            declared
+        };
+        // The URL names the application's schema, which makes it the session's current one.
+        let url = primary.url("fencedlock") + "/app";
+        // Some replicas skip the statements on accounts.
+        primary.sql("create user second");
+        let script = print(&declared("Observe"), &["--database-epochs"]);
+        primary.sql(&(script.replace("`fencedlock`@`%`", "`second`@`%`") + &script));
+        primary.sql("drop user second");
+        for mode in ["Observe", "Enforce", "Observe", "Observe"] {
+            let backend = backend_at(url.clone(), None, &declared(mode));
+            assert_eq!(
+                examine(&backend.with_database_epochs(Some(true)))
+                    .await
+                    .unfinished(),
+                None
+            );
+            let mut worker = primary.session("worker").await;
+            let claim = worker.hold("k").await;
+            worker.end_hold(&claim, true).await;
+            for replica in &replicas {
+                assert_follows(&primary, replica).await;
+            }
+        }
+        Server::guard_command(
+            &(primary.url("admin") + "/app"),
+            &["remove", "db", "-n", "team", "--purge"],
+        )
+        .unwrap();
+        for replica in &replicas {
+            assert_follows(&primary, replica).await;
+        }
+    }
 }

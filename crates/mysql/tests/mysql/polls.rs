@@ -98,48 +98,52 @@ fn changes() -> Vec<(&'static str, Examines)> {
     common.into_iter().chain(of_flavor).collect()
 }
 
-#[tokio::test]
-async fn every_input_of_the_audit_is_followed() {
-    let server = Server::new();
-    server.sql(
-        "alter table app.t add n int; grant execute on app.* to worker; create role cleaner; \
-         create schema other; create table other.middle (id int primary key); create procedure other.clean() do 0; \
-         create schema far; create table far.top (id int primary key); \
-         alter table app.t add constraint plain foreign key (n) references other.middle (id); \
-         create schema side; create table side.t (id int); create user job; grant insert on side.* to job",
-    );
-    let mut declared = boundary(
-        "Observe",
-        json!({"tables": [{"schema": "side", "name": "t"}], "writerUsers": ["job"]}),
-    );
-    declared["metadata"]["name"] = json!("side");
-    server.grant(&declared, &[]);
-    let period = Duration::from_millis(20);
-    let backend = server
-        .enforcing()
-        .with_database_epochs(Some(true))
-        .with_poll_period(period);
-    let bystander = server
-        .backend(&declared)
-        .with_server_of(&backend)
-        .with_poll_period(period);
-    prove(&backend).await;
-    examine(&bystander).await;
-    let (mut first, mut second) = (Follower::new(&backend), Follower::new(&bystander));
-    let mut reports = async || tokio::join!(first.has_changed(), second.has_changed());
-    assert_eq!(reports().await, (true, true), "the first check");
-    for (change, examines) in changes() {
-        server.sql(change);
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn every_input_of_the_audit_is_followed() {
+        let server = Server::new();
+        server.sql(
+            "alter table app.t add n int; grant execute on app.* to worker; create role cleaner; \
+             create schema other; create table other.middle (id int primary key); create procedure other.clean() do 0; \
+             create schema far; create table far.top (id int primary key); \
+             alter table app.t add constraint plain foreign key (n) references other.middle (id); \
+             create schema side; create table side.t (id int); create user job; grant insert on side.* to job",
+        );
+        let mut declared = boundary(
+            "Observe",
+            json!({"tables": [{"schema": "side", "name": "t"}], "writerUsers": ["job"]}),
+        );
+        declared["metadata"]["name"] = json!("side");
+        server.grant(&declared, &[]);
+        let period = Duration::from_millis(20);
+        let backend = server
+            .enforcing()
+            .with_database_epochs(Some(true))
+            .with_poll_period(period);
+        let bystander = server
+            .backend(&declared)
+            .with_server_of(&backend)
+            .with_poll_period(period);
+        prove(&backend).await;
+        examine(&bystander).await;
+        let (mut first, mut second) = (Follower::new(&backend), Follower::new(&bystander));
+        let mut reports = async || tokio::join!(first.has_changed(), second.has_changed());
+        assert_eq!(reports().await, (true, true), "the first check");
+        for (change, examines) in changes() {
+            server.sql(change);
+            assert_eq!(
+                reports().await,
+                (examines != Examines::Nothing, examines == Examines::All),
+                "{change}"
+            );
+        }
+        assert!(!examine(&backend).await.bypasses().is_empty());
         assert_eq!(
             reports().await,
-            (examines != Examines::Nothing, examines == Examines::All),
-            "{change}"
+            (false, false),
+            "a check finds what the examination has found"
         );
     }
-    assert!(!examine(&backend).await.bypasses().is_empty());
-    assert_eq!(
-        reports().await,
-        (false, false),
-        "a check finds what the examination has found"
-    );
 }

@@ -152,26 +152,6 @@ fn load_slowly(mut client: Command, dump: &[u8], rounds: &AtomicU32) -> String {
     String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap()
 }
 
-#[tokio::test]
-async fn a_table_that_loads_in_place_keeps_its_rows() {
-    for declared in [boundary("Enforce", json!({})), wildcard()] {
-        let mut guarded = Guarded::with_lease(&declared).await;
-        let dump = guarded.server.dump(&APP_ONLY);
-
-        assert_eq!(guarded.load(dump.clone()).await, "");
-        assert_eq!(
-            [guarded.server.sql(ROWS), guarded.server.triggers()],
-            ["1", "3"]
-        );
-        guarded.assert_proven().await;
-
-        // The twin repairs whatever is missing.
-        guarded.backend = guarded.backend.with_history(GuardHistory::Recovering);
-        assert!(guarded.load(dump).await.contains("FL001"));
-        assert_eq!(guarded.server.sql(ROWS), "0");
-    }
-}
-
 fn wildcard() -> Value {
     boundary(
         "Enforce",
@@ -254,18 +234,6 @@ async fn a_dropped_trigger_and_a_table_swap_are_repaired_without_a_command() {
     );
 }
 
-#[tokio::test]
-async fn a_complete_dump_with_keys_loads_in_place_and_needs_no_command() {
-    let guarded = Guarded::with_keys().await;
-    let mut worker = guarded.server.session("worker").await;
-    let former = worker.take_checked("k").await.unwrap();
-
-    assert_eq!(guarded.load(guarded.server.dump(&COMPLETE)).await, "");
-    assert_eq!(guarded.server.sql(ROWS), "1");
-    guarded.assert_proven().await;
-    assert_eq!(worker.write_checked(&former).await, NOT_OWNER);
-}
-
 mod extended {
     use super::*;
 
@@ -286,6 +254,38 @@ mod extended {
             assert_eq!(guarded.load(dump).await, "", "{arguments:?}");
             assert_eq!(guarded.server.sql(ROWS), "1");
             guarded.assert_proven().await;
+        }
+    }
+
+    #[tokio::test]
+    async fn a_complete_dump_with_keys_loads_in_place_and_needs_no_command() {
+        let guarded = Guarded::with_keys().await;
+        let mut worker = guarded.server.session("worker").await;
+        let former = worker.take_checked("k").await.unwrap();
+
+        assert_eq!(guarded.load(guarded.server.dump(&COMPLETE)).await, "");
+        assert_eq!(guarded.server.sql(ROWS), "1");
+        guarded.assert_proven().await;
+        assert_eq!(worker.write_checked(&former).await, NOT_OWNER);
+    }
+
+    #[tokio::test]
+    async fn a_table_that_loads_in_place_keeps_its_rows() {
+        for declared in [boundary("Enforce", json!({})), wildcard()] {
+            let mut guarded = Guarded::with_lease(&declared).await;
+            let dump = guarded.server.dump(&APP_ONLY);
+
+            assert_eq!(guarded.load(dump.clone()).await, "");
+            assert_eq!(
+                [guarded.server.sql(ROWS), guarded.server.triggers()],
+                ["1", "3"]
+            );
+            guarded.assert_proven().await;
+
+            // The twin repairs whatever is missing.
+            guarded.backend = guarded.backend.with_history(GuardHistory::Recovering);
+            assert!(guarded.load(dump).await.contains("FL001"));
+            assert_eq!(guarded.server.sql(ROWS), "0");
         }
     }
 }

@@ -34,106 +34,6 @@ fn admit_everything(function: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
-    let server = Server::new();
-    let backend = server.enforcing().with_poll_period(POLL_PERIOD);
-    activate(&backend, 2).await;
-    let [function, procedure, counter, log] = called(&server);
-    let repair = ExamineRequest {
-        repair: true,
-        ..known()
-    };
-    for (change, expected, stale_write) in [
-        (admit_everything(&function), function.as_str(), OK),
-        (format!("drop function {function}"), &function, 1305),
-        (
-            format!(
-                "drop procedure {procedure}; create definer = web procedure {procedure}() sql security invoker do 0"
-            ),
-            &procedure,
-            OK,
-        ),
-        (format!("drop procedure {procedure}"), &procedure, 1305),
-        (
-            format!("drop table {log}"),
-            "a table in schema fencedlock",
-            1146,
-        ),
-        (
-            format!("drop table {counter}"),
-            "a table in schema fencedlock",
-            NOT_OWNER,
-        ),
-    ] {
-        let (changes, mut received) = unbounded_channel();
-        let follow = backend
-            .follow_changes(Arc::new(move |_| _ = changes.send(())))
-            .unwrap();
-        prove(&backend).await;
-        server.sql(&change);
-        let poll = tokio::spawn(follow);
-        tokio::time::timeout(TIMEOUT, received.recv())
-            .await
-            .unwrap();
-        poll.abort();
-        let code = server.worker(1).await.code(INSERT).await;
-        // In MySQL, a trigger that has run before treats a dropped function as false.
-        let is_skipped = !is_mariadb() && expected == function && code == OK;
-        assert!(code == stale_write || is_skipped, "{change}: {code}");
-        let report = backend.report(&known()).await.unwrap();
-        assert!(
-            !is_proven(&report) && report.guard_altered().unwrap().contains(expected),
-            "{change}"
-        );
-        assert!(
-            is_proven(&backend.report(&repair).await.unwrap()),
-            "{change}"
-        );
-        server.assert_guarded(&backend, "Enforce").await;
-    }
-
-    // A takeover repairs the function, after the writes that it has admitted.
-    server.sql(&admit_everything(&function));
-    let mut former = server.worker(2).await;
-    former.text(&format!("start transaction; {INSERT}")).await;
-    assert!(
-        backend
-            .activate_now(&owner(3))
-            .await
-            .unwrap_err()
-            .to_string()
-            .contains("open transaction")
-    );
-    former.text("commit").await;
-    activate(&backend, 3).await;
-    assert_eq!(former.code(INSERT).await, NOT_OWNER);
-
-    // An operator that may not create the function does not drop it, which would fail every write.
-    server.sql(&format!(
-        "{}; set global log_bin_trust_function_creators = 0",
-        admit_everything(&function)
-    ));
-    assert!(
-        backend
-            .report(&repair)
-            .await
-            .unwrap_err()
-            .to_string()
-            .contains("have an administrator run drop function")
-    );
-    assert_eq!(server.worker(3).await.code(INSERT).await, OK);
-
-    server.sql(&format!(
-        "grant alter routine on function {function} to worker"
-    ));
-    let bypass = examine(&backend).await.bypasses().pop().unwrap();
-    assert!(
-        bypass.is_writer_bypass() && bypass.message.contains("ALTER ROUTINE"),
-        "{bypass:?}"
-    );
-}
-
-#[tokio::test]
 async fn a_session_can_neither_forge_an_admission_nor_call_the_guard() {
     let server = Server::new();
     activate(&server.enforcing(), 2).await;
@@ -378,4 +278,108 @@ async fn a_write_that_gives_way_to_lock_tables_is_judged_as_usual() {
         write_that_gives_way(&server, server.claiming("worker", &claim).await).await,
         OK
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
+        let server = Server::new();
+        let backend = server.enforcing().with_poll_period(POLL_PERIOD);
+        activate(&backend, 2).await;
+        let [function, procedure, counter, log] = called(&server);
+        let repair = ExamineRequest {
+            repair: true,
+            ..known()
+        };
+        for (change, expected, stale_write) in [
+            (admit_everything(&function), function.as_str(), OK),
+            (format!("drop function {function}"), &function, 1305),
+            (
+                format!(
+                    "drop procedure {procedure}; create definer = web procedure {procedure}() sql security invoker do 0"
+                ),
+                &procedure,
+                OK,
+            ),
+            (format!("drop procedure {procedure}"), &procedure, 1305),
+            (
+                format!("drop table {log}"),
+                "a table in schema fencedlock",
+                1146,
+            ),
+            (
+                format!("drop table {counter}"),
+                "a table in schema fencedlock",
+                NOT_OWNER,
+            ),
+        ] {
+            let (changes, mut received) = unbounded_channel();
+            let follow = backend
+                .follow_changes(Arc::new(move |_| _ = changes.send(())))
+                .unwrap();
+            prove(&backend).await;
+            server.sql(&change);
+            let poll = tokio::spawn(follow);
+            tokio::time::timeout(TIMEOUT, received.recv())
+                .await
+                .unwrap();
+            poll.abort();
+            let code = server.worker(1).await.code(INSERT).await;
+            // In MySQL, a trigger that has run before treats a dropped function as false.
+            let is_skipped = !is_mariadb() && expected == function && code == OK;
+            assert!(code == stale_write || is_skipped, "{change}: {code}");
+            let report = backend.report(&known()).await.unwrap();
+            assert!(
+                !is_proven(&report) && report.guard_altered().unwrap().contains(expected),
+                "{change}"
+            );
+            assert!(
+                is_proven(&backend.report(&repair).await.unwrap()),
+                "{change}"
+            );
+            server.assert_guarded(&backend, "Enforce").await;
+        }
+
+        // A takeover repairs the function, after the writes that it has admitted.
+        server.sql(&admit_everything(&function));
+        let mut former = server.worker(2).await;
+        former.text(&format!("start transaction; {INSERT}")).await;
+        assert!(
+            backend
+                .activate_now(&owner(3))
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("open transaction")
+        );
+        former.text("commit").await;
+        activate(&backend, 3).await;
+        assert_eq!(former.code(INSERT).await, NOT_OWNER);
+
+        // An operator that may not create the function does not drop it, which would fail every write.
+        server.sql(&format!(
+            "{}; set global log_bin_trust_function_creators = 0",
+            admit_everything(&function)
+        ));
+        assert!(
+            backend
+                .report(&repair)
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("have an administrator run drop function")
+        );
+        assert_eq!(server.worker(3).await.code(INSERT).await, OK);
+
+        server.sql(&format!(
+            "grant alter routine on function {function} to worker"
+        ));
+        let bypass = examine(&backend).await.bypasses().pop().unwrap();
+        assert!(
+            bypass.is_writer_bypass() && bypass.message.contains("ALTER ROUTINE"),
+            "{bypass:?}"
+        );
+    }
 }

@@ -134,204 +134,6 @@ async fn stale_write(db: &Db) -> String {
     .await
 }
 
-/// A bypass available to a writer violates the boundary, even if that role is exempt.
-#[tokio::test]
-async fn writer_bypasses_are_reported() {
-    // Roles are server-wide, so these changes would affect other tests on the shared server.
-    let server = Server::start("bypass", &[]);
-    for (sql, undo, word) in [
-        (
-            "create role APP_group role APP; grant trigger on t to APP_group",
-            "revoke APP_group from APP",
-            "through role",
-        ),
-        (
-            "alter role APP superuser",
-            "alter role APP nosuperuser",
-            "superuser",
-        ),
-        (
-            "alter role APP bypassrls",
-            "alter role APP nobypassrls",
-            "BYPASSRLS",
-        ),
-        (
-            "alter role APP createrole",
-            "alter role APP nocreaterole",
-            "CREATEROLE",
-        ),
-        (
-            "grant pg_write_all_data to APP",
-            "revoke pg_write_all_data from APP",
-            "pg_write_all_data",
-        ),
-        (
-            "grant pg_execute_server_program to APP",
-            "revoke pg_execute_server_program from APP",
-            "act as the server",
-        ),
-        (
-            "grant set on parameter session_replication_role to APP",
-            "revoke set on parameter session_replication_role from APP",
-            "session_replication_role",
-        ),
-        (
-            "grant update on FENCE to APP",
-            "revoke update on FENCE from APP",
-            "may change the fence",
-        ),
-        (
-            "grant update (claim) on FENCE to APP",
-            "revoke update (claim) on FENCE from APP",
-            "may change the fence",
-        ),
-        (
-            "grant update on EPOCH to APP",
-            "revoke update on EPOCH from APP",
-            "may change the fence",
-        ),
-        (
-            "grant execute on function ACTIVATE(bigint, text) to APP",
-            "revoke execute on function ACTIVATE(bigint, text) from APP",
-            "may activate epochs",
-        ),
-        (
-            "grant execute on function ACTIVATE(bigint, text) to public",
-            "revoke execute on function ACTIVATE(bigint, text) from public",
-            "may activate epochs",
-        ),
-        (
-            "create schema s; alter schema s owner to APP; alter table t set schema s; alter table s.t set \
-             schema public; drop schema s; alter schema public owner to APP",
-            "alter schema public owner to pg_database_owner",
-            "owns schema public",
-        ),
-        (
-            "create function public.f() returns void language sql security definer as 'select'; alter \
-             function public.f() owner to OWNER",
-            "drop function public.f()",
-            "SECURITY DEFINER function public.f",
-        ),
-        (
-            "grant pg_write_server_files to APP",
-            "revoke pg_write_server_files from APP",
-            "act as the server",
-        ),
-        (
-            "alter schema fencedlock owner to APP",
-            "alter schema fencedlock owner to OPERATOR; grant usage on schema fencedlock to APP",
-            "owns schema fencedlock",
-        ),
-        (
-            "alter role APP set session_replication_role = replica",
-            "alter role APP reset session_replication_role",
-            "sets session_replication_role for every session",
-        ),
-        (
-            "grant trigger on t to APP",
-            "revoke trigger on t from APP",
-            "has TRIGGER on public.t",
-        ),
-        (
-            "create table inbox (id int); grant insert on inbox to APP; create function public.load() \
-             returns trigger language plpgsql security definer as 'begin return new; end'; alter function \
-             public.load() owner to OWNER; revoke execute on function public.load() from public; create \
-             trigger load before insert on inbox for each row execute function public.load()",
-            "drop table inbox; drop function public.load()",
-            "SECURITY DEFINER function public.load",
-        ),
-        (
-            "create rule r as on insert to t do instead nothing",
-            "drop rule r on t",
-            "rule r",
-        ),
-        (
-            "alter role APP set fencedlock.claim = 'team/writer=1@x'",
-            "alter role APP reset fencedlock.claim",
-            "sets fencedlock.claim for every session",
-        ),
-        (
-            "alter database DATABASE set fencedlock.claim = 'team/writer=1@x'",
-            "alter database DATABASE reset fencedlock.claim",
-            "sets fencedlock.claim for every session",
-        ),
-        (
-            "create table part (id int) partition by list (id)",
-            "drop table part",
-            "",
-        ),
-    ] {
-        let db = Db::on(&server).await;
-        let boundary = enforcing(&db).await;
-        activate(&boundary, 7, "a").await;
-        let base = text(
-            &db.admin,
-            "select replace(tgname, 'fencedlock_', '') from pg_trigger where tgrelid = 't'::regclass",
-        )
-        .await;
-        let fill = |sql: &str| {
-            let object = |name: &str| format!("fencedlock.\"{base}_{name}\"");
-            sql.replace("OPERATOR", &db.operator)
-                .replace("APP", &db.writer)
-                .replace("OWNER", &db.owner)
-                .replace("DATABASE", &db.name)
-                .replace("FENCE", &object("fence"))
-                .replace("EPOCH", &object("epoch"))
-                .replace("ACTIVATE", &object("activate"))
-        };
-        db.admin
-            .batch_execute(&fill(sql))
-            .await
-            .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
-        let found = examine(&boundary).await;
-        if word.is_empty() {
-            assert!(
-                bypass_messages(&found).is_empty(),
-                "an undeclared table is ignored: {:?}",
-                bypass_messages(&found)
-            );
-            continue;
-        }
-        let named: Vec<_> = bypass_messages(&found)
-            .into_iter()
-            .filter(|text| text.starts_with("W "))
-            .collect();
-        assert!(
-            named.iter().any(|text| text.contains(word)),
-            "{sql}: {:?}",
-            bypass_messages(&found)
-        );
-        let (evidence, proven) = conclude(&found, None, Some(1), Timestamp::now());
-        assert!(
-            evidence.writer_bypass().is_some() && proven.is_none(),
-            "{sql}"
-        );
-        // Exempting a writer does not suppress its bypass.
-        let mut exempting = db.spec();
-        exempting["exemptRoles"] = json!([{"role": db.writer, "reason": "r"}]);
-        let exempting = db.declared(exempting, GuardMode::Enforce, 1);
-        assert!(
-            examine(&exempting)
-                .await
-                .bypasses()
-                .iter()
-                .any(|bypass| bypass.is_writer_bypass()),
-            "{sql}"
-        );
-        db.admin
-            .batch_execute(&fill(undo))
-            .await
-            .unwrap_or_else(|error| panic!("{undo}: {error:?}"));
-        let clean = examine(&boundary).await;
-        assert!(
-            bypass_messages(&clean).is_empty() && is_proven(&clean),
-            "{undo}: {:?} {:?}",
-            bypass_messages(&clean),
-            clean.guard_altered()
-        );
-    }
-}
-
 /// Exempting either the login role or the table owner's role clears the finding.
 #[tokio::test]
 async fn bypasses_of_other_roles_are_reported_unless_exempt() {
@@ -864,5 +666,203 @@ mod extended {
                     && text.contains("definer_7 ")
                     && text.contains(&format!("{:?} may use it", db.writer)))
         );
+    }
+
+    /// A bypass available to a writer violates the boundary, even if that role is exempt.
+    #[tokio::test]
+    async fn writer_bypasses_are_reported() {
+        // Roles are server-wide, so these changes would affect other tests on the shared server.
+        let server = Server::start("bypass", &[]);
+        for (sql, undo, word) in [
+            (
+                "create role APP_group role APP; grant trigger on t to APP_group",
+                "revoke APP_group from APP",
+                "through role",
+            ),
+            (
+                "alter role APP superuser",
+                "alter role APP nosuperuser",
+                "superuser",
+            ),
+            (
+                "alter role APP bypassrls",
+                "alter role APP nobypassrls",
+                "BYPASSRLS",
+            ),
+            (
+                "alter role APP createrole",
+                "alter role APP nocreaterole",
+                "CREATEROLE",
+            ),
+            (
+                "grant pg_write_all_data to APP",
+                "revoke pg_write_all_data from APP",
+                "pg_write_all_data",
+            ),
+            (
+                "grant pg_execute_server_program to APP",
+                "revoke pg_execute_server_program from APP",
+                "act as the server",
+            ),
+            (
+                "grant set on parameter session_replication_role to APP",
+                "revoke set on parameter session_replication_role from APP",
+                "session_replication_role",
+            ),
+            (
+                "grant update on FENCE to APP",
+                "revoke update on FENCE from APP",
+                "may change the fence",
+            ),
+            (
+                "grant update (claim) on FENCE to APP",
+                "revoke update (claim) on FENCE from APP",
+                "may change the fence",
+            ),
+            (
+                "grant update on EPOCH to APP",
+                "revoke update on EPOCH from APP",
+                "may change the fence",
+            ),
+            (
+                "grant execute on function ACTIVATE(bigint, text) to APP",
+                "revoke execute on function ACTIVATE(bigint, text) from APP",
+                "may activate epochs",
+            ),
+            (
+                "grant execute on function ACTIVATE(bigint, text) to public",
+                "revoke execute on function ACTIVATE(bigint, text) from public",
+                "may activate epochs",
+            ),
+            (
+                "create schema s; alter schema s owner to APP; alter table t set schema s; alter table s.t set \
+                 schema public; drop schema s; alter schema public owner to APP",
+                "alter schema public owner to pg_database_owner",
+                "owns schema public",
+            ),
+            (
+                "create function public.f() returns void language sql security definer as 'select'; alter \
+                 function public.f() owner to OWNER",
+                "drop function public.f()",
+                "SECURITY DEFINER function public.f",
+            ),
+            (
+                "grant pg_write_server_files to APP",
+                "revoke pg_write_server_files from APP",
+                "act as the server",
+            ),
+            (
+                "alter schema fencedlock owner to APP",
+                "alter schema fencedlock owner to OPERATOR; grant usage on schema fencedlock to APP",
+                "owns schema fencedlock",
+            ),
+            (
+                "alter role APP set session_replication_role = replica",
+                "alter role APP reset session_replication_role",
+                "sets session_replication_role for every session",
+            ),
+            (
+                "grant trigger on t to APP",
+                "revoke trigger on t from APP",
+                "has TRIGGER on public.t",
+            ),
+            (
+                "create table inbox (id int); grant insert on inbox to APP; create function public.load() \
+                 returns trigger language plpgsql security definer as 'begin return new; end'; alter function \
+                 public.load() owner to OWNER; revoke execute on function public.load() from public; create \
+                 trigger load before insert on inbox for each row execute function public.load()",
+                "drop table inbox; drop function public.load()",
+                "SECURITY DEFINER function public.load",
+            ),
+            (
+                "create rule r as on insert to t do instead nothing",
+                "drop rule r on t",
+                "rule r",
+            ),
+            (
+                "alter role APP set fencedlock.claim = 'team/writer=1@x'",
+                "alter role APP reset fencedlock.claim",
+                "sets fencedlock.claim for every session",
+            ),
+            (
+                "alter database DATABASE set fencedlock.claim = 'team/writer=1@x'",
+                "alter database DATABASE reset fencedlock.claim",
+                "sets fencedlock.claim for every session",
+            ),
+            (
+                "create table part (id int) partition by list (id)",
+                "drop table part",
+                "",
+            ),
+        ] {
+            let db = Db::on(&server).await;
+            let boundary = enforcing(&db).await;
+            activate(&boundary, 7, "a").await;
+            let base = text(
+                &db.admin,
+                "select replace(tgname, 'fencedlock_', '') from pg_trigger where tgrelid = 't'::regclass",
+            )
+            .await;
+            let fill = |sql: &str| {
+                let object = |name: &str| format!("fencedlock.\"{base}_{name}\"");
+                sql.replace("OPERATOR", &db.operator)
+                    .replace("APP", &db.writer)
+                    .replace("OWNER", &db.owner)
+                    .replace("DATABASE", &db.name)
+                    .replace("FENCE", &object("fence"))
+                    .replace("EPOCH", &object("epoch"))
+                    .replace("ACTIVATE", &object("activate"))
+            };
+            db.admin
+                .batch_execute(&fill(sql))
+                .await
+                .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+            let found = examine(&boundary).await;
+            if word.is_empty() {
+                assert!(
+                    bypass_messages(&found).is_empty(),
+                    "an undeclared table is ignored: {:?}",
+                    bypass_messages(&found)
+                );
+                continue;
+            }
+            let named: Vec<_> = bypass_messages(&found)
+                .into_iter()
+                .filter(|text| text.starts_with("W "))
+                .collect();
+            assert!(
+                named.iter().any(|text| text.contains(word)),
+                "{sql}: {:?}",
+                bypass_messages(&found)
+            );
+            let (evidence, proven) = conclude(&found, None, Some(1), Timestamp::now());
+            assert!(
+                evidence.writer_bypass().is_some() && proven.is_none(),
+                "{sql}"
+            );
+            // Exempting a writer does not suppress its bypass.
+            let mut exempting = db.spec();
+            exempting["exemptRoles"] = json!([{"role": db.writer, "reason": "r"}]);
+            let exempting = db.declared(exempting, GuardMode::Enforce, 1);
+            assert!(
+                examine(&exempting)
+                    .await
+                    .bypasses()
+                    .iter()
+                    .any(|bypass| bypass.is_writer_bypass()),
+                "{sql}"
+            );
+            db.admin
+                .batch_execute(&fill(undo))
+                .await
+                .unwrap_or_else(|error| panic!("{undo}: {error:?}"));
+            let clean = examine(&boundary).await;
+            assert!(
+                bypass_messages(&clean).is_empty() && is_proven(&clean),
+                "{undo}: {:?} {:?}",
+                bypass_messages(&clean),
+                clean.guard_altered()
+            );
+        }
     }
 }

@@ -325,111 +325,6 @@ async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check(
 }
 
 #[tokio::test]
-async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
-    let swap = async {
-        let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
-        let mut follower = Follower::settled(&app.boundary(HELD, WritesPerEpoch::Many)).await;
-        follower.expect_change("the start").await;
-        app.db
-            .admin
-            .batch_execute("alter table report rename to old; create table report (like old)")
-            .await
-            .unwrap();
-        follower.expect_change("the swap").await;
-    };
-    let login = async {
-        let db = Db::new().await;
-        let mut follower = Follower::settled(&db.fenced(1, "a").await).await;
-        db.admin
-            .batch_execute(&format!("alter role {} password 'other'", db.operator))
-            .await
-            .unwrap();
-        follower.expect_change("the rejected login").await;
-    };
-    let takes = async {
-        let db = Db::new().await;
-        let boundary = db.boundary(GuardMode::Enforce);
-        let worker = db.session(&db.writer).await;
-        boundary
-            .examine_now(&ExamineRequest {
-                moved_by: MovedBy::Owners {
-                    floor: 0,
-                    newest: None,
-                },
-                ..ExamineRequest::default()
-            })
-            .await
-            .unwrap();
-        let take = async |token: u64| {
-            sqlstate(
-                &worker,
-                &format!("select fencedlock.take('team/writer', 0, {token}, 'a')"),
-            )
-            .await
-        };
-        let mut follower = Follower::settled(&boundary).await;
-        follower.expect_change("the start").await;
-        assert_eq!(
-            [
-                take(50).await,
-                take(1).await,
-                take(1 << 41).await,
-                take(1 << 60).await
-            ],
-            ["ok", "FL002", "FL003", "FL003"]
-        );
-        follower.expect_change("three refusals").await;
-        assert_eq!(take(51).await, "ok");
-        follower.expect_change("the reset").await;
-    };
-    let restore = async {
-        let db = Db::new().await;
-        let mut follower = Follower::settled(&db.fenced(5, "a").await).await;
-        let base = text(
-            &db.admin,
-            "select 'fencedlock.' || substr(tgname, 12) from pg_trigger where tgrelid = 't'::regclass",
-        )
-        .await;
-        db.admin
-            .batch_execute(&format!(
-                "update {base}_fence set epoch = 4; select setval('{base}_epoch', 4)"
-            ))
-            .await
-            .unwrap();
-        follower.expect_change("the lower epoch").await;
-    };
-    let changed = async |(prepare, change): (&str, &str)| {
-        let mut world = World::with_keys().await;
-        world
-            .declare(
-                "sharedTables",
-                json!([{"schema": "public", "name": "t", "keyColumn": "id"}]),
-            )
-            .await;
-        world.admin(prepare).await;
-        let mut follower = Follower::settled(&world.boundary()).await;
-        follower.expect_change("the start").await;
-        assert!(follower.is_quiet(), "{change}");
-        world.admin(change).await;
-        follower.expect_change(change).await;
-    };
-    let others = [
-        ("", "delete from BASE_fence"),
-        ("", "update BASE_fence set nonce = 'other'"),
-        ("", "alter function BASE_guard() security invoker"),
-        ("", "alter sequence BASE_epoch cache 20"),
-        ("", "alter table BASE_keys set unlogged"),
-        ("", "alter table t rename id to other"),
-        ("", "grant WEB to APP"),
-        (
-            "create role APP_member in role APP, WEB",
-            "alter role APP_member login",
-        ),
-    ];
-    futures::join!(swap, login, takes, restore, join_all(others.map(changed)));
-}
-
-#[tokio::test]
 async fn a_nologin_role_is_a_bypass_while_it_has_a_session() {
     let db = Db::new().await;
     let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
@@ -591,4 +486,113 @@ async fn no_owner_starts_while_a_former_one_can_write_an_unguarded_child() {
         .await
         .unwrap();
     assert_eq!(activate(&boundary, 3, "c").await, Activation::Activated);
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
+        let swap = async {
+            let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
+            let mut follower = Follower::settled(&app.boundary(HELD, WritesPerEpoch::Many)).await;
+            follower.expect_change("the start").await;
+            app.db
+                .admin
+                .batch_execute("alter table report rename to old; create table report (like old)")
+                .await
+                .unwrap();
+            follower.expect_change("the swap").await;
+        };
+        let login = async {
+            let db = Db::new().await;
+            let mut follower = Follower::settled(&db.fenced(1, "a").await).await;
+            db.admin
+                .batch_execute(&format!("alter role {} password 'other'", db.operator))
+                .await
+                .unwrap();
+            follower.expect_change("the rejected login").await;
+        };
+        let takes = async {
+            let db = Db::new().await;
+            let boundary = db.boundary(GuardMode::Enforce);
+            let worker = db.session(&db.writer).await;
+            boundary
+                .examine_now(&ExamineRequest {
+                    moved_by: MovedBy::Owners {
+                        floor: 0,
+                        newest: None,
+                    },
+                    ..ExamineRequest::default()
+                })
+                .await
+                .unwrap();
+            let take = async |token: u64| {
+                sqlstate(
+                    &worker,
+                    &format!("select fencedlock.take('team/writer', 0, {token}, 'a')"),
+                )
+                .await
+            };
+            let mut follower = Follower::settled(&boundary).await;
+            follower.expect_change("the start").await;
+            assert_eq!(
+                [
+                    take(50).await,
+                    take(1).await,
+                    take(1 << 41).await,
+                    take(1 << 60).await
+                ],
+                ["ok", "FL002", "FL003", "FL003"]
+            );
+            follower.expect_change("three refusals").await;
+            assert_eq!(take(51).await, "ok");
+            follower.expect_change("the reset").await;
+        };
+        let restore = async {
+            let db = Db::new().await;
+            let mut follower = Follower::settled(&db.fenced(5, "a").await).await;
+            let base = text(
+                &db.admin,
+                "select 'fencedlock.' || substr(tgname, 12) from pg_trigger where tgrelid = 't'::regclass",
+            )
+            .await;
+            db.admin
+                .batch_execute(&format!(
+                    "update {base}_fence set epoch = 4; select setval('{base}_epoch', 4)"
+                ))
+                .await
+                .unwrap();
+            follower.expect_change("the lower epoch").await;
+        };
+        let changed = async |(prepare, change): (&str, &str)| {
+            let mut world = World::with_keys().await;
+            world
+                .declare(
+                    "sharedTables",
+                    json!([{"schema": "public", "name": "t", "keyColumn": "id"}]),
+                )
+                .await;
+            world.admin(prepare).await;
+            let mut follower = Follower::settled(&world.boundary()).await;
+            follower.expect_change("the start").await;
+            assert!(follower.is_quiet(), "{change}");
+            world.admin(change).await;
+            follower.expect_change(change).await;
+        };
+        let others = [
+            ("", "delete from BASE_fence"),
+            ("", "update BASE_fence set nonce = 'other'"),
+            ("", "alter function BASE_guard() security invoker"),
+            ("", "alter sequence BASE_epoch cache 20"),
+            ("", "alter table BASE_keys set unlogged"),
+            ("", "alter table t rename id to other"),
+            ("", "grant WEB to APP"),
+            (
+                "create role APP_member in role APP, WEB",
+                "alter role APP_member login",
+            ),
+        ];
+        futures::join!(swap, login, takes, restore, join_all(others.map(changed)));
+    }
 }

@@ -238,37 +238,6 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
     }
 }
 
-/// A manually installed guard works unchanged. If it is outdated, it has no proof until the current script is applied.
-#[tokio::test]
-async fn a_manually_installed_guard_keeps_working() {
-    for stored in formats(OUTDATED) {
-        let db = stored_database::load(&stored, &[]).await;
-        let guard = Guard::load(&stored, "stock-db");
-        let backend = guard.backend(&db, "looker");
-        let former = db.session_with_claim(&guard.claim("1@web-a")).await;
-        let write = "update stock set pieces = pieces";
-        assert_eq!(sqlstate(&former, write).await, "FL002");
-        assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
-
-        let request = ExamineRequest::default();
-        let examined = assert_outdated(&backend, &request).await;
-        assert!(examined.voids_proof, "a stored proof must not count");
-        assert_eq!(examined.fence.unwrap().epoch.get(), 2);
-
-        let replaced = db.session_with_claim(&guard.claim("2@web-b")).await;
-        assert_eq!(activate(&backend, 3, "web-c").await, Activation::Activated);
-        assert_eq!(sqlstate(&replaced, write).await, "FL002");
-
-        probe_after_each_ddl(&db, &guard, write).await;
-        reapply_manual_guard(&stored, &db).await;
-        assert_eq!(unguarded_after(&db.admin).await, BTreeSet::new());
-        let examined = examine(&backend).await;
-        assert!(is_proven(&examined), "{examined:#?}");
-        assert_eq!(examined.fence.unwrap().epoch.get(), 3);
-        assert_eq!(sqlstate(&former, write).await, "FL002");
-    }
-}
-
 /// `pg_restore --clean` drops only the objects that its dump has.
 #[tokio::test]
 async fn a_dump_from_before_the_upgrade_is_restored_in_place() {
@@ -289,72 +258,6 @@ async fn a_dump_from_before_the_upgrade_is_restored_in_place() {
     let backend = Guard::load(&stored, "import-db").backend(&db, "operator");
     assert_proven(&backend, &ExamineRequest::default()).await;
     run("pg_restore", &["--clean", "--single-transaction"]);
-}
-
-/// Such a guard has gained a table and two functions, so the dump cannot drop its schema (docs/database-tools.md).
-#[tokio::test]
-async fn a_dump_with_keys_from_before_the_upgrade_is_restored_once_the_schema_is_dropped() {
-    let shop = Shop::load(&versions().pop().unwrap(), "restore").await;
-    let dump = tempfile::NamedTempFile::new().unwrap();
-    let succeeds = |program: &str, arguments: &[&str]| {
-        let url = shop.server.url("postgres", "postgres");
-        let mut command = Command::new(program);
-        command.args(arguments).arg(dump.path());
-        command
-            .args(["--dbname", &url])
-            .output()
-            .unwrap()
-            .status
-            .success()
-    };
-    let restore = ["--clean", "--if-exists", "--single-transaction"];
-
-    assert_eq!(
-        sqlstate(&shop.admin, "grant shop to fencedlock").await,
-        "ok"
-    );
-    assert!(succeeds("pg_dump", &["--format=custom", "--file"]));
-    assert_proven(&shop.backend(), &taken_above(0)).await;
-    assert!(!succeeds("pg_restore", &restore));
-
-    assert_eq!(
-        sqlstate(&shop.admin, "drop schema fencedlock cascade").await,
-        "ok"
-    );
-    assert!(succeeds("pg_restore", &restore));
-
-    assert_proven(&shop.backend(), &taken_above(0)).await;
-    assert_eq!(sqlstate(&shop.sessions[0], Shop::WRITE).await, "FL002");
-}
-
-#[tokio::test]
-async fn an_outdated_manual_guard_that_was_altered_is_reported() {
-    for stored in formats(OUTDATED) {
-        let guard = Guard::load(&stored, "stock-db");
-        let name = guard.with_ref(|id| trigger(id.namespace, id.boundary, id.lock));
-        let judge = format!("{}_judge", name.trim_start_matches("fencedlock_"));
-
-        for (change, expected) in [
-            (
-                format!("alter table stock disable trigger \"{name}\""),
-                "is disabled",
-            ),
-            (
-                format!("update pg_proc set prosrc = 'begin end' where proname = '{judge}'"),
-                "a function of the guard is missing or was altered",
-            ),
-        ] {
-            let db = stored_database::load(&stored, &[]).await;
-            db.admin.batch_execute(&change).await.unwrap();
-
-            let altered = examine(&guard.backend(&db, "looker")).await.guard_altered();
-            assert!(
-                altered.as_ref().is_some_and(|text| text.contains(expected)),
-                "{}: {altered:?}",
-                stored.version
-            );
-        }
-    }
 }
 
 #[tokio::test]
@@ -542,30 +445,6 @@ async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
     );
 }
 
-/// An earlier version's guard in mode Observe refuses no write, keeps counting, and can be switched to
-/// Enforce.
-#[tokio::test]
-async fn an_observing_guard_keeps_counting() {
-    for stored in versions() {
-        let db = stored_database::load(&stored, &[]).await;
-        let mut guard = Guard::load(&stored, "report-db");
-        let former = db.session_with_claim(&guard.claim("1@web-a")).await;
-        let write = "update reports set figures = figures";
-        assert_eq!(sqlstate(&former, write).await, "ok");
-        let examined = examine(&guard.backend(&db, "operator")).await;
-        assert_eq!(
-            (examined.guard_altered(), examined.refused),
-            (None, Some(1))
-        );
-        assert_eq!(examined.fence.unwrap().epoch.get(), 2);
-        guard.declared.spec.mode = Some(GuardMode::Enforce);
-        guard.declared.metadata.generation = Some(2);
-        let examined = examine(&guard.backend(&db, "operator")).await;
-        assert!(is_proven(&examined), "{examined:#?}");
-        assert_eq!(sqlstate(&former, write).await, "FL002");
-    }
-}
-
 /// Recorded operations read the same before and after the ledger's functions are upgraded.
 #[tokio::test]
 async fn a_ledger_keeps_its_operations_across_an_upgrade() {
@@ -646,49 +525,6 @@ c.relnamespace
 union select p.oid::regprocedure::text from pg_proc p join pg_namespace n on n.oid = p.pronamespace where \
 n.nspname in ('public', 'fencedlock')
 union select format('trigger %s on %s', tgname, tgrelid::regclass) from pg_trigger where not tgisinternal";
-
-/// A new installation creates every object that an earlier version created.
-#[tokio::test]
-async fn no_sql_name_is_removed() {
-    for stored in versions() {
-        let db = stored_database::load(&stored, &[]).await;
-        let before = texts(&db.admin, NAMES).await;
-        db.admin
-            .batch_execute(
-                "drop schema fencedlock cascade; drop table charges, charges_settlements cascade",
-            )
-            .await
-            .unwrap();
-        let functions = "select format('drop function if exists %s', oid::regprocedure) from pg_proc where \
-                         pronamespace = 'public'::regnamespace";
-        for drop in texts(&db.admin, functions).await {
-            db.admin.batch_execute(&drop).await.unwrap();
-        }
-        let location =
-            LedgerLocation::new("public", "charges", &stored.namespace(), "import").unwrap();
-        db.admin
-            .batch_execute(&location.script(&Roles::default(), None))
-            .await
-            .unwrap();
-        db.admin
-            .batch_execute(&format!("alter table charges owner to {}", db.owner))
-            .await
-            .unwrap();
-        for name in ["import-db", "report-db", "stock-db"] {
-            Guard::load(&stored, name)
-                .backend(&db, "operator")
-                .examine_now(&ExamineRequest::default())
-                .await
-                .unwrap();
-        }
-        assert_none_removed(
-            &stored,
-            "names in SQL",
-            before,
-            &texts(&db.admin, NAMES).await,
-        );
-    }
-}
 
 mod extended {
     use super::*;
@@ -868,6 +704,170 @@ mod extended {
                 "t"
             );
             assert_eq!(text(&db.admin, "select count(*) from charges").await, "5");
+        }
+    }
+
+    /// A new installation creates every object that an earlier version created.
+    #[tokio::test]
+    async fn no_sql_name_is_removed() {
+        for stored in versions() {
+            let db = stored_database::load(&stored, &[]).await;
+            let before = texts(&db.admin, NAMES).await;
+            db.admin
+                .batch_execute(
+                    "drop schema fencedlock cascade; drop table charges, charges_settlements cascade",
+                )
+                .await
+                .unwrap();
+            let functions = "select format('drop function if exists %s', oid::regprocedure) from pg_proc where \
+                             pronamespace = 'public'::regnamespace";
+            for drop in texts(&db.admin, functions).await {
+                db.admin.batch_execute(&drop).await.unwrap();
+            }
+            let location =
+                LedgerLocation::new("public", "charges", &stored.namespace(), "import").unwrap();
+            db.admin
+                .batch_execute(&location.script(&Roles::default(), None))
+                .await
+                .unwrap();
+            db.admin
+                .batch_execute(&format!("alter table charges owner to {}", db.owner))
+                .await
+                .unwrap();
+            for name in ["import-db", "report-db", "stock-db"] {
+                Guard::load(&stored, name)
+                    .backend(&db, "operator")
+                    .examine_now(&ExamineRequest::default())
+                    .await
+                    .unwrap();
+            }
+            assert_none_removed(
+                &stored,
+                "names in SQL",
+                before,
+                &texts(&db.admin, NAMES).await,
+            );
+        }
+    }
+
+    /// A manually installed guard works unchanged. If it is outdated, it has no proof until the current script is applied.
+    #[tokio::test]
+    async fn a_manually_installed_guard_keeps_working() {
+        for stored in formats(OUTDATED) {
+            let db = stored_database::load(&stored, &[]).await;
+            let guard = Guard::load(&stored, "stock-db");
+            let backend = guard.backend(&db, "looker");
+            let former = db.session_with_claim(&guard.claim("1@web-a")).await;
+            let write = "update stock set pieces = pieces";
+            assert_eq!(sqlstate(&former, write).await, "FL002");
+            assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
+
+            let request = ExamineRequest::default();
+            let examined = assert_outdated(&backend, &request).await;
+            assert!(examined.voids_proof, "a stored proof must not count");
+            assert_eq!(examined.fence.unwrap().epoch.get(), 2);
+
+            let replaced = db.session_with_claim(&guard.claim("2@web-b")).await;
+            assert_eq!(activate(&backend, 3, "web-c").await, Activation::Activated);
+            assert_eq!(sqlstate(&replaced, write).await, "FL002");
+
+            probe_after_each_ddl(&db, &guard, write).await;
+            reapply_manual_guard(&stored, &db).await;
+            assert_eq!(unguarded_after(&db.admin).await, BTreeSet::new());
+            let examined = examine(&backend).await;
+            assert!(is_proven(&examined), "{examined:#?}");
+            assert_eq!(examined.fence.unwrap().epoch.get(), 3);
+            assert_eq!(sqlstate(&former, write).await, "FL002");
+        }
+    }
+
+    /// An earlier version's guard in mode Observe refuses no write, keeps counting, and can be switched to
+    /// Enforce.
+    #[tokio::test]
+    async fn an_observing_guard_keeps_counting() {
+        for stored in versions() {
+            let db = stored_database::load(&stored, &[]).await;
+            let mut guard = Guard::load(&stored, "report-db");
+            let former = db.session_with_claim(&guard.claim("1@web-a")).await;
+            let write = "update reports set figures = figures";
+            assert_eq!(sqlstate(&former, write).await, "ok");
+            let examined = examine(&guard.backend(&db, "operator")).await;
+            assert_eq!(
+                (examined.guard_altered(), examined.refused),
+                (None, Some(1))
+            );
+            assert_eq!(examined.fence.unwrap().epoch.get(), 2);
+            guard.declared.spec.mode = Some(GuardMode::Enforce);
+            guard.declared.metadata.generation = Some(2);
+            let examined = examine(&guard.backend(&db, "operator")).await;
+            assert!(is_proven(&examined), "{examined:#?}");
+            assert_eq!(sqlstate(&former, write).await, "FL002");
+        }
+    }
+
+    /// Such a guard has gained a table and two functions, so the dump cannot drop its schema (docs/database-tools.md).
+    #[tokio::test]
+    async fn a_dump_with_keys_from_before_the_upgrade_is_restored_once_the_schema_is_dropped() {
+        let shop = Shop::load(&versions().pop().unwrap(), "restore").await;
+        let dump = tempfile::NamedTempFile::new().unwrap();
+        let succeeds = |program: &str, arguments: &[&str]| {
+            let url = shop.server.url("postgres", "postgres");
+            let mut command = Command::new(program);
+            command.args(arguments).arg(dump.path());
+            command
+                .args(["--dbname", &url])
+                .output()
+                .unwrap()
+                .status
+                .success()
+        };
+        let restore = ["--clean", "--if-exists", "--single-transaction"];
+
+        assert_eq!(
+            sqlstate(&shop.admin, "grant shop to fencedlock").await,
+            "ok"
+        );
+        assert!(succeeds("pg_dump", &["--format=custom", "--file"]));
+        assert_proven(&shop.backend(), &taken_above(0)).await;
+        assert!(!succeeds("pg_restore", &restore));
+
+        assert_eq!(
+            sqlstate(&shop.admin, "drop schema fencedlock cascade").await,
+            "ok"
+        );
+        assert!(succeeds("pg_restore", &restore));
+
+        assert_proven(&shop.backend(), &taken_above(0)).await;
+        assert_eq!(sqlstate(&shop.sessions[0], Shop::WRITE).await, "FL002");
+    }
+
+    #[tokio::test]
+    async fn an_outdated_manual_guard_that_was_altered_is_reported() {
+        for stored in formats(OUTDATED) {
+            let guard = Guard::load(&stored, "stock-db");
+            let name = guard.with_ref(|id| trigger(id.namespace, id.boundary, id.lock));
+            let judge = format!("{}_judge", name.trim_start_matches("fencedlock_"));
+
+            for (change, expected) in [
+                (
+                    format!("alter table stock disable trigger \"{name}\""),
+                    "is disabled",
+                ),
+                (
+                    format!("update pg_proc set prosrc = 'begin end' where proname = '{judge}'"),
+                    "a function of the guard is missing or was altered",
+                ),
+            ] {
+                let db = stored_database::load(&stored, &[]).await;
+                db.admin.batch_execute(&change).await.unwrap();
+
+                let altered = examine(&guard.backend(&db, "looker")).await.guard_altered();
+                assert!(
+                    altered.as_ref().is_some_and(|text| text.contains(expected)),
+                    "{}: {altered:?}",
+                    stored.version
+                );
+            }
         }
     }
 }

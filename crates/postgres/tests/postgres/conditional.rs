@@ -591,248 +591,6 @@ async fn a_wrong_declaration_is_named_by_its_field() {
     assert!(refused.to_string().contains("AfterAcceptance"), "{refused}");
 }
 
-/// Other write paths to the table are reported, for writers and for other roles.
-#[tokio::test]
-async fn every_other_write_path_is_named() {
-    // Roles are server-wide, so these changes would affect other tests on the shared server.
-    let server = Server::start("paths", &[]);
-    for (sql, undo, by_writer, words) in [
-        (
-            "grant insert on report to APP",
-            "revoke insert on report from APP",
-            true,
-            &["INSERT on public.report"][..],
-        ),
-        (
-            "grant delete on report to APP",
-            "revoke delete on report from APP",
-            true,
-            &["DELETE on public.report"],
-        ),
-        (
-            "grant truncate on report to APP",
-            "revoke truncate on report from APP",
-            true,
-            &["TRUNCATE on public.report"],
-        ),
-        (
-            "grant update on report to APP",
-            "revoke update on report from APP; grant update (payload, last_fence) on report to APP",
-            true,
-            &["UPDATE (id, holder, is_draft)"],
-        ),
-        (
-            "create role group_role noinherit; grant group_role to APP; grant delete on report to group_role",
-            "drop owned by group_role; drop role group_role",
-            true,
-            &["DELETE on public.report"],
-        ),
-        (
-            "grant OWNER to APP",
-            "revoke OWNER from APP",
-            true,
-            &["owns table"],
-        ),
-        (
-            "grant update (payload) on report to OTHER",
-            "revoke update (payload) on report from OTHER",
-            false,
-            &[
-                "may write to public.report with arbitrary statements (update)",
-                "OTHER",
-            ],
-        ),
-        (
-            "grant APP to OTHER",
-            "revoke APP from OTHER",
-            false,
-            &["through role", "OTHER"],
-        ),
-        (
-            "grant insert on report to public",
-            "revoke insert on report from public",
-            true,
-            &["INSERT on public.report"],
-        ),
-        (
-            "grant trigger on report to OTHER",
-            "revoke trigger on report from OTHER",
-            false,
-            &["has TRIGGER"],
-        ),
-        (
-            "create view v as select * from report; alter view v owner to OWNER; grant update on v to APP",
-            "drop view v",
-            true,
-            &["v writes to the tables with its owner's privileges"],
-        ),
-        (
-            "create view v as select * from report; create view w as select * from v; alter view v owner \
-             to OWNER; alter view w owner to OWNER; grant update on w to OTHER",
-            "drop view w; drop view v",
-            false,
-            &["w writes to the tables with its owner's privileges"],
-        ),
-        (
-            "create function f() returns void language sql security definer as 'update report set payload \
-             = null'; alter function f() owner to OWNER",
-            "drop function f()",
-            true,
-            &["SECURITY DEFINER function public.f"],
-        ),
-        (
-            "create role clerk; grant update on report to clerk; grant create on schema public to clerk; \
-             set role clerk; create function f() returns void language sql security definer as 'update \
-             report set payload = null'; reset role",
-            "drop function f(); drop owned by clerk; drop role clerk",
-            true,
-            &["SECURITY DEFINER function public.f"],
-        ),
-        (
-            "create table parent (id text primary key); alter table report add parent text references \
-             parent on delete cascade; grant delete on parent to APP",
-            "alter table report drop column parent; drop table parent",
-            true,
-            &["changes to public.parent cascade to public.report"],
-        ),
-        (
-            "create rule r as on update to report do also notify x",
-            "drop rule r on report",
-            true,
-            &["rule r"],
-        ),
-    ] {
-        let app = App::on(&server, "last_fence bigint not null default 0").await;
-        let other = format!("other_{}", app.db.writer);
-        app.db
-            .admin
-            .batch_execute(&format!("create role {other} login password '{other}'"))
-            .await
-            .unwrap();
-        let named = |sql: &str| {
-            sql.replace("OTHER", &other)
-                .replace("APP", &app.db.writer)
-                .replace("OWNER", &app.db.owner)
-        };
-        let before = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(
-            before.bypasses().is_empty() && is_proven(&before),
-            "{sql}: {:?}",
-            before.bypasses()
-        );
-        app.db.admin.batch_execute(&named(sql)).await.unwrap();
-        let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-        let is_expected = |bypass: &Finding| {
-            bypass.is_writer_bypass() == by_writer
-                && words
-                    .iter()
-                    .all(|word| bypass.message.contains(&named(word)))
-        };
-        assert!(
-            found.bypasses().iter().any(is_expected),
-            "{sql}: {:?}",
-            found.bypasses()
-        );
-        let (evidence, _) = conclude(&found, None, Some(1), Timestamp::now());
-        assert_eq!(
-            evidence.writer_bypass().is_some(),
-            by_writer,
-            "{sql}: {evidence:?}"
-        );
-        assert!(
-            evidence
-                .writer_bypass()
-                .or_else(|| evidence.bypass())
-                .is_some(),
-            "{sql}"
-        );
-        app.db.admin.batch_execute(&named(undo)).await.unwrap();
-        let after = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(
-            after.bypasses().is_empty(),
-            "{undo}: {:?}",
-            after.bypasses()
-        );
-        app.db
-            .admin
-            .batch_execute(&format!("drop owned by {other}; drop role {other}"))
-            .await
-            .unwrap();
-    }
-}
-
-/// A migration voids the proof, and settings that can lose writes are reported.
-#[tokio::test]
-async fn a_migration_voids_the_proof() {
-    let mut guards = std::collections::BTreeSet::new();
-    let app = App::new().await;
-    let declared = app.examine(ONCE, WritesPerEpoch::Once).await;
-    let (_, proof) = conclude(&declared, None, Some(1), Timestamp::now());
-    guards.insert(declared.guard.clone());
-    for sql in [
-        "alter table report alter last_fence set default 1",
-        "alter table report add column note text",
-        "alter table report add constraint positive check (last_fence >= 0)",
-        "create function keep() returns trigger language plpgsql as 'begin return new; end'; create \
-         trigger keep before update on report for each row execute function keep()",
-        "create or replace function keep() returns trigger language plpgsql as 'begin new.last_fence := \
-         old.last_fence; return new; end'",
-        "alter table report disable trigger keep",
-        "create policy p on report using (true)",
-        "alter table report enable row level security",
-        "create index on report (payload)",
-    ] {
-        app.db.admin.batch_execute(sql).await.unwrap();
-        let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(
-            guards.insert(found.guard.clone()),
-            "{sql}: the digest did not change"
-        );
-        let (evidence, _) = conclude(
-            &Examination {
-                answers: None,
-                ..found
-            },
-            proof.as_ref(),
-            Some(1),
-            Timestamp::now(),
-        );
-        assert!(
-            evidence.proof.is_some_and(|proof| proof.void.is_some()),
-            "{sql}: the proof is still valid"
-        );
-    }
-    app.db
-        .admin
-        .batch_execute("alter table report set unlogged")
-        .await
-        .unwrap();
-    let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-    assert!(
-        found
-            .not_durable()
-            .as_ref()
-            .is_some_and(|detail| detail.contains("UNLOGGED")),
-        "{found:?}"
-    );
-    app.db
-        .admin
-        .batch_execute(&format!(
-            "alter table report set logged; alter role {} set synchronous_commit = 'NO'",
-            app.db.writer
-        ))
-        .await
-        .unwrap();
-    let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-    assert!(
-        found
-            .not_durable()
-            .as_ref()
-            .is_some_and(|detail| detail.contains("synchronous_commit")),
-        "{found:?}"
-    );
-}
-
 /// Common column types, views, triggers and partitions cause no finding.
 #[tokio::test]
 async fn ordinary_tables_are_proven() {
@@ -1132,4 +890,250 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
         app.db.admin.batch_execute(undo).await.unwrap();
     }
     assert!(is_proven(&examine(ONCE).await));
+}
+
+mod extended {
+    use super::*;
+
+    /// Other write paths to the table are reported, for writers and for other roles.
+    #[tokio::test]
+    async fn every_other_write_path_is_named() {
+        // Roles are server-wide, so these changes would affect other tests on the shared server.
+        let server = Server::start("paths", &[]);
+        for (sql, undo, by_writer, words) in [
+            (
+                "grant insert on report to APP",
+                "revoke insert on report from APP",
+                true,
+                &["INSERT on public.report"][..],
+            ),
+            (
+                "grant delete on report to APP",
+                "revoke delete on report from APP",
+                true,
+                &["DELETE on public.report"],
+            ),
+            (
+                "grant truncate on report to APP",
+                "revoke truncate on report from APP",
+                true,
+                &["TRUNCATE on public.report"],
+            ),
+            (
+                "grant update on report to APP",
+                "revoke update on report from APP; grant update (payload, last_fence) on report to APP",
+                true,
+                &["UPDATE (id, holder, is_draft)"],
+            ),
+            (
+                "create role group_role noinherit; grant group_role to APP; grant delete on report to group_role",
+                "drop owned by group_role; drop role group_role",
+                true,
+                &["DELETE on public.report"],
+            ),
+            (
+                "grant OWNER to APP",
+                "revoke OWNER from APP",
+                true,
+                &["owns table"],
+            ),
+            (
+                "grant update (payload) on report to OTHER",
+                "revoke update (payload) on report from OTHER",
+                false,
+                &[
+                    "may write to public.report with arbitrary statements (update)",
+                    "OTHER",
+                ],
+            ),
+            (
+                "grant APP to OTHER",
+                "revoke APP from OTHER",
+                false,
+                &["through role", "OTHER"],
+            ),
+            (
+                "grant insert on report to public",
+                "revoke insert on report from public",
+                true,
+                &["INSERT on public.report"],
+            ),
+            (
+                "grant trigger on report to OTHER",
+                "revoke trigger on report from OTHER",
+                false,
+                &["has TRIGGER"],
+            ),
+            (
+                "create view v as select * from report; alter view v owner to OWNER; grant update on v to APP",
+                "drop view v",
+                true,
+                &["v writes to the tables with its owner's privileges"],
+            ),
+            (
+                "create view v as select * from report; create view w as select * from v; alter view v owner \
+                 to OWNER; alter view w owner to OWNER; grant update on w to OTHER",
+                "drop view w; drop view v",
+                false,
+                &["w writes to the tables with its owner's privileges"],
+            ),
+            (
+                "create function f() returns void language sql security definer as 'update report set payload \
+                 = null'; alter function f() owner to OWNER",
+                "drop function f()",
+                true,
+                &["SECURITY DEFINER function public.f"],
+            ),
+            (
+                "create role clerk; grant update on report to clerk; grant create on schema public to clerk; \
+                 set role clerk; create function f() returns void language sql security definer as 'update \
+                 report set payload = null'; reset role",
+                "drop function f(); drop owned by clerk; drop role clerk",
+                true,
+                &["SECURITY DEFINER function public.f"],
+            ),
+            (
+                "create table parent (id text primary key); alter table report add parent text references \
+                 parent on delete cascade; grant delete on parent to APP",
+                "alter table report drop column parent; drop table parent",
+                true,
+                &["changes to public.parent cascade to public.report"],
+            ),
+            (
+                "create rule r as on update to report do also notify x",
+                "drop rule r on report",
+                true,
+                &["rule r"],
+            ),
+        ] {
+            let app = App::on(&server, "last_fence bigint not null default 0").await;
+            let other = format!("other_{}", app.db.writer);
+            app.db
+                .admin
+                .batch_execute(&format!("create role {other} login password '{other}'"))
+                .await
+                .unwrap();
+            let named = |sql: &str| {
+                sql.replace("OTHER", &other)
+                    .replace("APP", &app.db.writer)
+                    .replace("OWNER", &app.db.owner)
+            };
+            let before = app.examine(ONCE, WritesPerEpoch::Once).await;
+            assert!(
+                before.bypasses().is_empty() && is_proven(&before),
+                "{sql}: {:?}",
+                before.bypasses()
+            );
+            app.db.admin.batch_execute(&named(sql)).await.unwrap();
+            let found = app.examine(ONCE, WritesPerEpoch::Once).await;
+            let is_expected = |bypass: &Finding| {
+                bypass.is_writer_bypass() == by_writer
+                    && words
+                        .iter()
+                        .all(|word| bypass.message.contains(&named(word)))
+            };
+            assert!(
+                found.bypasses().iter().any(is_expected),
+                "{sql}: {:?}",
+                found.bypasses()
+            );
+            let (evidence, _) = conclude(&found, None, Some(1), Timestamp::now());
+            assert_eq!(
+                evidence.writer_bypass().is_some(),
+                by_writer,
+                "{sql}: {evidence:?}"
+            );
+            assert!(
+                evidence
+                    .writer_bypass()
+                    .or_else(|| evidence.bypass())
+                    .is_some(),
+                "{sql}"
+            );
+            app.db.admin.batch_execute(&named(undo)).await.unwrap();
+            let after = app.examine(ONCE, WritesPerEpoch::Once).await;
+            assert!(
+                after.bypasses().is_empty(),
+                "{undo}: {:?}",
+                after.bypasses()
+            );
+            app.db
+                .admin
+                .batch_execute(&format!("drop owned by {other}; drop role {other}"))
+                .await
+                .unwrap();
+        }
+    }
+
+    /// A migration voids the proof, and settings that can lose writes are reported.
+    #[tokio::test]
+    async fn a_migration_voids_the_proof() {
+        let mut guards = std::collections::BTreeSet::new();
+        let app = App::new().await;
+        let declared = app.examine(ONCE, WritesPerEpoch::Once).await;
+        let (_, proof) = conclude(&declared, None, Some(1), Timestamp::now());
+        guards.insert(declared.guard.clone());
+        for sql in [
+            "alter table report alter last_fence set default 1",
+            "alter table report add column note text",
+            "alter table report add constraint positive check (last_fence >= 0)",
+            "create function keep() returns trigger language plpgsql as 'begin return new; end'; create \
+             trigger keep before update on report for each row execute function keep()",
+            "create or replace function keep() returns trigger language plpgsql as 'begin new.last_fence := \
+             old.last_fence; return new; end'",
+            "alter table report disable trigger keep",
+            "create policy p on report using (true)",
+            "alter table report enable row level security",
+            "create index on report (payload)",
+        ] {
+            app.db.admin.batch_execute(sql).await.unwrap();
+            let found = app.examine(ONCE, WritesPerEpoch::Once).await;
+            assert!(
+                guards.insert(found.guard.clone()),
+                "{sql}: the digest did not change"
+            );
+            let (evidence, _) = conclude(
+                &Examination {
+                    answers: None,
+                    ..found
+                },
+                proof.as_ref(),
+                Some(1),
+                Timestamp::now(),
+            );
+            assert!(
+                evidence.proof.is_some_and(|proof| proof.void.is_some()),
+                "{sql}: the proof is still valid"
+            );
+        }
+        app.db
+            .admin
+            .batch_execute("alter table report set unlogged")
+            .await
+            .unwrap();
+        let found = app.examine(ONCE, WritesPerEpoch::Once).await;
+        assert!(
+            found
+                .not_durable()
+                .as_ref()
+                .is_some_and(|detail| detail.contains("UNLOGGED")),
+            "{found:?}"
+        );
+        app.db
+            .admin
+            .batch_execute(&format!(
+                "alter table report set logged; alter role {} set synchronous_commit = 'NO'",
+                app.db.writer
+            ))
+            .await
+            .unwrap();
+        let found = app.examine(ONCE, WritesPerEpoch::Once).await;
+        assert!(
+            found
+                .not_durable()
+                .as_ref()
+                .is_some_and(|detail| detail.contains("synchronous_commit")),
+            "{found:?}"
+        );
+    }
 }

@@ -358,42 +358,6 @@ async fn an_activation_moves_no_fence_in_an_incarnation_that_began_meanwhile() {
 }
 
 #[tokio::test]
-async fn a_restart_refuses_nothing_in_mode_observe_or_in_an_opened_guard() {
-    let server = Server::start("not-enforcing", &[]);
-    let mut locks = Lock::all(&server, &[]).await;
-    for kind in KINDS {
-        let mut lock = Lock::declared(&server, kind, &[]).await;
-        lock.world.mode = GuardMode::Observe;
-        lock.prove(&lock.world.boundary(), 0).await.unwrap();
-        locks.push(lock);
-    }
-    for opened in &locks[..KINDS.len()] {
-        opened.world.boundary().open().await.unwrap();
-    }
-    // An activation would close an opened guard, and none is needed there.
-    let mut claims = vec![fencedlock_test_servers::postgres::claim(1, "worker")];
-    claims.extend(take_all(&locks[1..], 1).await);
-    let mut tickets = Vec::new();
-    for lock in locks.iter().filter(|lock| lock.kind == Kind::Keys) {
-        tickets.push((lock, ticket(&lock.world.worker().await).await));
-    }
-
-    server.command("crash");
-    for (lock, ticket) in tickets {
-        let claim = take_with(&lock.world.worker().await, &ticket, "another key").await;
-        assert!(epoch_of(&claim) > MARGIN, "{claim}");
-    }
-    for (lock, claim) in locks.iter().zip(&claims) {
-        let context = (lock.kind, lock.world.mode);
-        assert_eq!(lock.write(claim).await, "ok", "{context:?}");
-    }
-    for lock in &locks[KINDS.len()..] {
-        let examined = lock.prove(&lock.world.boundary(), 0).await.unwrap();
-        assert_eq!(examined.refused, Some(0), "{:?}", lock.kind);
-    }
-}
-
-#[tokio::test]
 async fn a_hold_outlasts_the_upgrade_to_a_guard_with_incarnations() {
     for kind in KINDS {
         let mut lock = Lock::installed(Server::shared(), kind, ONE_INCARNATION).await;
@@ -462,23 +426,6 @@ async fn drop_database(server: &Server, lock: &Lock) -> String {
     run(&root, &format!("drop database {}", lock.world.db.name)).await
 }
 
-/// The period of the polls is far longer than the test.
-#[tokio::test]
-async fn a_restart_is_reported_without_waiting_for_the_next_poll() {
-    let server = Server::start("noticed", &[]);
-    let lock = Lock::installed(&server, Kind::Lease, &[]).await;
-    lock.take(7).await;
-    let mut polls = Polls::start(lock.world.boundary(), Duration::from_hours(1));
-    assert!(!polls.next_answer().await.unwrap().awaits_activation);
-
-    server.command("crash");
-    let fence = polls.next_answer().await.unwrap();
-    assert_eq!((fence.epoch, fence.awaits_activation), (7, true));
-
-    // The session that notices it does not keep a restore from dropping the database.
-    assert_eq!(drop_database(&server, &lock).await, "ok");
-}
-
 #[tokio::test]
 async fn a_restart_is_reported_before_any_poll_has_seen_the_guard() {
     let server = Server::start("just-installed", &[]);
@@ -492,33 +439,90 @@ async fn a_restart_is_reported_before_any_poll_has_seen_the_guard() {
     assert_eq!((fence.epoch, fence.awaits_activation), (7, true));
 }
 
-#[tokio::test]
-async fn a_database_can_be_dropped_while_it_is_polled() {
-    let server = Server::start("dropped", &[]);
+mod extended {
+    use super::*;
 
-    // The polls of ten boundaries keep their session from round to round.
-    for count in [1, 10] {
-        let lock = Lock::installed(&server, Kind::Lease, &[]).await;
-        lock.take(7).await;
-        // This ends the test's own sessions.
-        server.command("crash");
-
-        let first = lock.world.boundary();
-        let others = (1..count).map(|n| {
-            let name = format!("other-{n}");
-            lock.world
-                .boundary_of(&name, &name)
-                .with_database_of(&first)
-        });
-        let mut polls: Vec<_> = others
-            .chain([first.clone()])
-            .map(|boundary| Polls::start(boundary, Duration::from_secs(1)))
-            .collect();
-        for polls in &mut polls {
-            polls.next_answer().await;
+    #[tokio::test]
+    async fn a_restart_refuses_nothing_in_mode_observe_or_in_an_opened_guard() {
+        let server = Server::start("not-enforcing", &[]);
+        let mut locks = Lock::all(&server, &[]).await;
+        for kind in KINDS {
+            let mut lock = Lock::declared(&server, kind, &[]).await;
+            lock.world.mode = GuardMode::Observe;
+            lock.prove(&lock.world.boundary(), 0).await.unwrap();
+            locks.push(lock);
+        }
+        for opened in &locks[..KINDS.len()] {
+            opened.world.boundary().open().await.unwrap();
+        }
+        // An activation would close an opened guard, and none is needed there.
+        let mut claims = vec![fencedlock_test_servers::postgres::claim(1, "worker")];
+        claims.extend(take_all(&locks[1..], 1).await);
+        let mut tickets = Vec::new();
+        for lock in locks.iter().filter(|lock| lock.kind == Kind::Keys) {
+            tickets.push((lock, ticket(&lock.world.worker().await).await));
         }
 
-        // A poll begins while the statement waits for the session of the one before.
-        assert_eq!(drop_database(&server, &lock).await, "ok", "{count}");
+        server.command("crash");
+        for (lock, ticket) in tickets {
+            let claim = take_with(&lock.world.worker().await, &ticket, "another key").await;
+            assert!(epoch_of(&claim) > MARGIN, "{claim}");
+        }
+        for (lock, claim) in locks.iter().zip(&claims) {
+            let context = (lock.kind, lock.world.mode);
+            assert_eq!(lock.write(claim).await, "ok", "{context:?}");
+        }
+        for lock in &locks[KINDS.len()..] {
+            let examined = lock.prove(&lock.world.boundary(), 0).await.unwrap();
+            assert_eq!(examined.refused, Some(0), "{:?}", lock.kind);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_database_can_be_dropped_while_it_is_polled() {
+        let server = Server::start("dropped", &[]);
+
+        // The polls of ten boundaries keep their session from round to round.
+        for count in [1, 10] {
+            let lock = Lock::installed(&server, Kind::Lease, &[]).await;
+            lock.take(7).await;
+            // This ends the test's own sessions.
+            server.command("crash");
+
+            let first = lock.world.boundary();
+            let others = (1..count).map(|n| {
+                let name = format!("other-{n}");
+                lock.world
+                    .boundary_of(&name, &name)
+                    .with_database_of(&first)
+            });
+            let mut polls: Vec<_> = others
+                .chain([first.clone()])
+                .map(|boundary| Polls::start(boundary, Duration::from_secs(1)))
+                .collect();
+            for polls in &mut polls {
+                polls.next_answer().await;
+            }
+
+            // A poll begins while the statement waits for the session of the one before.
+            assert_eq!(drop_database(&server, &lock).await, "ok", "{count}");
+        }
+    }
+
+    /// The period of the polls is far longer than the test.
+    #[tokio::test]
+    async fn a_restart_is_reported_without_waiting_for_the_next_poll() {
+        let server = Server::start("noticed", &[]);
+        let lock = Lock::installed(&server, Kind::Lease, &[]).await;
+        lock.take(7).await;
+        let mut polls = Polls::start(lock.world.boundary(), Duration::from_hours(1));
+        assert!(!polls.next_answer().await.unwrap().awaits_activation);
+
+        server.command("crash");
+        let fence = polls.next_answer().await.unwrap();
+        assert_eq!((fence.epoch, fence.awaits_activation), (7, true));
+
+        // The session that notices it does not keep a restore from dropping the database.
+        assert_eq!(drop_database(&server, &lock).await, "ok");
     }
 }

@@ -184,84 +184,6 @@ async fn upgrading_an_enforcing_guard_waits_for_no_writer() {
     );
 }
 
-#[tokio::test]
-async fn the_operator_installs_a_working_guard_under_any_names() {
-    let pieces = [
-        "'",
-        "\"",
-        "\\",
-        "\n",
-        "--",
-        ";",
-        "%s",
-        "$do$",
-        "$$",
-        "é",
-        "only ",
-        "@attempts@",
-        "@patience@",
-        "@judge_body@",
-        "@retry_for@",
-        "@lock@",
-    ];
-    let names = prop::collection::vec(prop::sample::select(pieces.to_vec()), 4)
-        .prop_map(|pieces| pieces.concat());
-    let mut runner = TestRunner::deterministic();
-    for _ in 0..6 {
-        let db = Db::new().await;
-        let [schema, table, writer, operator] = ["s", "t", "w", "o"].map(|kind| {
-            format!(
-                "{}{kind}{}",
-                names.new_tree(&mut runner).unwrap().current(),
-                db.name
-            )
-        });
-        let [s, t, w, o] =
-            [&schema, &table, &writer, &operator].map(|name| escape_identifier(name));
-        let session = db.session(&db.writer).await;
-        let rename = format!(
-            "create schema {s}; grant usage on schema {s} to public; alter table t set schema {s};
-             alter table {s}.t rename to {t};
-             alter role {} rename to {w}; alter role {} rename to {o}; alter role {o} password 'p'",
-            db.writer, db.operator
-        );
-        db.admin.batch_execute(&rename).await.unwrap();
-        let mut spec = db.spec();
-        (spec["tables"], spec["writerRoles"]) =
-            (json!([{"schema": schema, "name": table}]), json!([writer]));
-        let user =
-            percent_encoding::utf8_percent_encode(&operator, percent_encoding::NON_ALPHANUMERIC);
-        let access = ConnectionSource::Given {
-            url: format!("postgresql://{user}:p@127.0.0.1:{}/{}", db.port, db.name),
-            authorities: None,
-        };
-        let boundary = |mode| {
-            Postgres::new(
-                access.clone(),
-                BOUNDARY,
-                serde_json::from_value(spec.clone()).unwrap(),
-                mode,
-                Arc::default(),
-            )
-        };
-        let write = format!("delete from {s}.{t}");
-        activate(&boundary(GuardMode::Observe), 1, "a").await;
-        assert_eq!(sqlstate(&session, &write).await, "ok", "{spec}");
-        assert_eq!(
-            boundary(GuardMode::Observe)
-                .report(&ExamineRequest::default())
-                .await
-                .unwrap()
-                .observed_writers[0]
-                .role,
-            writer
-        );
-        let examined = examine(&boundary(GuardMode::Enforce)).await;
-        assert!(is_proven(&examined), "{spec}: {examined:?}");
-        assert_eq!(sqlstate(&session, &write).await, "FL001", "{spec}");
-    }
-}
-
 /// An observing guard whose text is not this version's must not pass for one that enforces.
 #[tokio::test]
 async fn a_manual_guard_that_observes_admits_no_owner_under_enforce() {
@@ -365,4 +287,88 @@ async fn the_script_skips_intact_tables_and_blocks_no_activation_while_it_waits(
         .await,
         "FL002"
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_operator_installs_a_working_guard_under_any_names() {
+        let pieces = [
+            "'",
+            "\"",
+            "\\",
+            "\n",
+            "--",
+            ";",
+            "%s",
+            "$do$",
+            "$$",
+            "é",
+            "only ",
+            "@attempts@",
+            "@patience@",
+            "@judge_body@",
+            "@retry_for@",
+            "@lock@",
+        ];
+        let names = prop::collection::vec(prop::sample::select(pieces.to_vec()), 4)
+            .prop_map(|pieces| pieces.concat());
+        let mut runner = TestRunner::deterministic();
+        for _ in 0..6 {
+            let db = Db::new().await;
+            let [schema, table, writer, operator] = ["s", "t", "w", "o"].map(|kind| {
+                format!(
+                    "{}{kind}{}",
+                    names.new_tree(&mut runner).unwrap().current(),
+                    db.name
+                )
+            });
+            let [s, t, w, o] =
+                [&schema, &table, &writer, &operator].map(|name| escape_identifier(name));
+            let session = db.session(&db.writer).await;
+            let rename = format!(
+                "create schema {s}; grant usage on schema {s} to public; alter table t set schema {s};
+                 alter table {s}.t rename to {t};
+                 alter role {} rename to {w}; alter role {} rename to {o}; alter role {o} password 'p'",
+                db.writer, db.operator
+            );
+            db.admin.batch_execute(&rename).await.unwrap();
+            let mut spec = db.spec();
+            (spec["tables"], spec["writerRoles"]) =
+                (json!([{"schema": schema, "name": table}]), json!([writer]));
+            let user = percent_encoding::utf8_percent_encode(
+                &operator,
+                percent_encoding::NON_ALPHANUMERIC,
+            );
+            let access = ConnectionSource::Given {
+                url: format!("postgresql://{user}:p@127.0.0.1:{}/{}", db.port, db.name),
+                authorities: None,
+            };
+            let boundary = |mode| {
+                Postgres::new(
+                    access.clone(),
+                    BOUNDARY,
+                    serde_json::from_value(spec.clone()).unwrap(),
+                    mode,
+                    Arc::default(),
+                )
+            };
+            let write = format!("delete from {s}.{t}");
+            activate(&boundary(GuardMode::Observe), 1, "a").await;
+            assert_eq!(sqlstate(&session, &write).await, "ok", "{spec}");
+            assert_eq!(
+                boundary(GuardMode::Observe)
+                    .report(&ExamineRequest::default())
+                    .await
+                    .unwrap()
+                    .observed_writers[0]
+                    .role,
+                writer
+            );
+            let examined = examine(&boundary(GuardMode::Enforce)).await;
+            assert!(is_proven(&examined), "{spec}: {examined:?}");
+            assert_eq!(sqlstate(&session, &write).await, "FL001", "{spec}");
+        }
+    }
 }

@@ -152,33 +152,6 @@ async fn psql_loads_a_whole_dump_into_a_new_database() {
 }
 
 #[tokio::test]
-async fn psql_loads_a_dump_in_place_with_or_without_our_schema() {
-    for (kind, tables, options) in [
-        (Kind::Lease, &["t", "u"][..], &["--clean"][..]),
-        (Kind::Keys, &["*"], &["--clean"]),
-        (
-            Kind::Lease,
-            &["*"],
-            &["--clean", "--exclude-schema=fencedlock"],
-        ),
-        (
-            Kind::Keys,
-            &["t", "u"],
-            &["--clean", "--exclude-schema=fencedlock"],
-        ),
-        (Kind::Tokens, &["*"], &["--clean", "--table=u"]),
-    ] {
-        let context = format!("{kind:?} {tables:?} {options:?}");
-        let (lock, former) = guarded(kind, tables).await;
-        let dump = output(lock.tool("pg_dump", options));
-
-        let outcome = load_in_steps(&lock, &dump, GuardHistory::Installed).await;
-        assert_eq!(outcome, (String::new(), true), "{context}");
-        assert_restored(&lock, &former, &context).await;
-    }
-}
-
-#[tokio::test]
 async fn a_guard_that_is_installed_during_the_load_loses_the_rows() {
     let (lock, _) = guarded(Kind::Lease, &["t", "u"]).await;
     let dump = output(lock.tool("pg_dump", &["--clean", "--exclude-schema=fencedlock"]));
@@ -209,43 +182,6 @@ async fn a_dump_without_the_guard_needs_a_recovery() {
         let recovering = lock.world.boundary().with_history(GuardHistory::Recovering);
         assert!(is_proven(&lock.prove(&recovering, 1_000).await.unwrap()));
         assert_restored(&lock, &former, "after the recovery").await;
-    }
-}
-
-#[tokio::test]
-async fn pg_restore_loads_a_dump_with_each_of_its_options() {
-    for (kind, options) in [
-        (Kind::Keys, &[][..]),
-        (Kind::Lease, &["--jobs=3"]),
-        (Kind::Lease, &["--single-transaction"]),
-        (Kind::Lease, &["--clean"]),
-        (Kind::Keys, &["--clean", "--jobs=3"]),
-        (Kind::Keys, &["--clean", "--single-transaction"]),
-    ] {
-        let (mut lock, former) = guarded(kind, &["t", "u"]).await;
-        lock.world.admin(SLOW_TABLE).await;
-        let dump = tempfile::NamedTempFile::new().unwrap();
-        let path = dump.path().to_str().unwrap();
-        output(lock.tool("pg_dump", &["--format=custom", "--file", path]));
-        if !options.contains(&"--clean") {
-            lock.recreate(server(), "template0").await;
-        }
-
-        lock.world.admin("select pg_advisory_lock(1)").await;
-        let mut restore = lock.tool("pg_restore", options);
-        restore.arg(path);
-        let restoring = tokio::task::spawn_blocking(|| output(restore));
-
-        let is_loading = "select count(*) > 0 from pg_stat_activity where datname = current_database() and wait_event = 'advisory'";
-        while !restoring.is_finished() {
-            let was_loading = lock.world.admin(is_loading).await == "t";
-            operate(&lock, GuardHistory::Installed).await;
-            if was_loading {
-                lock.world.admin("select pg_advisory_unlock_all()").await;
-            }
-        }
-        restoring.await.unwrap();
-        assert_restored(&lock, &former, &format!("{options:?}")).await;
     }
 }
 
@@ -304,69 +240,137 @@ async fn tables_from_migrations_are_guarded_without_a_recovery() {
     assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
 }
 
-#[tokio::test]
-async fn a_restored_partition_is_awaited_and_a_new_one_is_not() {
-    let (lock, _) = guarded(Kind::Lease, &["*"]).await;
-    let db = &lock.world.db;
-    db.create_table("log", "(day int) partition by list (day)")
-        .await;
-    for day in [1, 2] {
-        lock.world.admin("drop table if exists log_1").await;
-        db.create_table(
-            &format!("log_{day}"),
-            &format!("partition of log for values in ({day})"),
-        )
-        .await;
-        assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn psql_loads_a_dump_in_place_with_or_without_our_schema() {
+        for (kind, tables, options) in [
+            (Kind::Lease, &["t", "u"][..], &["--clean"][..]),
+            (Kind::Keys, &["*"], &["--clean"]),
+            (
+                Kind::Lease,
+                &["*"],
+                &["--clean", "--exclude-schema=fencedlock"],
+            ),
+            (
+                Kind::Keys,
+                &["t", "u"],
+                &["--clean", "--exclude-schema=fencedlock"],
+            ),
+            (Kind::Tokens, &["*"], &["--clean", "--table=u"]),
+        ] {
+            let context = format!("{kind:?} {tables:?} {options:?}");
+            let (lock, former) = guarded(kind, tables).await;
+            let dump = output(lock.tool("pg_dump", options));
+
+            let outcome = load_in_steps(&lock, &dump, GuardHistory::Installed).await;
+            assert_eq!(outcome, (String::new(), true), "{context}");
+            assert_restored(&lock, &former, &context).await;
+        }
     }
 
-    let dump = output(lock.tool("pg_dump", &["--clean", "--table=log_2"]));
-    let outcome = load_in_steps(&lock, &dump, GuardHistory::Installed).await;
-    assert_eq!(outcome, (String::new(), true));
-    assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
-}
+    #[tokio::test]
+    async fn pg_restore_loads_a_dump_with_each_of_its_options() {
+        for (kind, options) in [
+            (Kind::Keys, &[][..]),
+            (Kind::Lease, &["--jobs=3"]),
+            (Kind::Lease, &["--single-transaction"]),
+            (Kind::Lease, &["--clean"]),
+            (Kind::Keys, &["--clean", "--jobs=3"]),
+            (Kind::Keys, &["--clean", "--single-transaction"]),
+        ] {
+            let (mut lock, former) = guarded(kind, &["t", "u"]).await;
+            lock.world.admin(SLOW_TABLE).await;
+            let dump = tempfile::NamedTempFile::new().unwrap();
+            let path = dump.path().to_str().unwrap();
+            output(lock.tool("pg_dump", &["--format=custom", "--file", path]));
+            if !options.contains(&"--clean") {
+                lock.recreate(server(), "template0").await;
+            }
 
-/// Each of these faults ends a proof early.
-#[tokio::test]
-async fn a_floor_takes_effect_beside_any_other_fault() {
-    let faults = [
-        "revoke all on t, u from APP; alter role APP rename to APP_renamed",
-        "revoke OWNER from OPERATOR; alter table u disable trigger user",
-        "drop table u",
-        "alter table BASE_canary_thing drop column id",
-        "drop table u; create table u (id int)",
-    ];
-    for (kind, fault) in [Kind::Tokens, Kind::Keys]
-        .into_iter()
-        .flat_map(|kind| faults.map(|fault| (kind, fault)))
-    {
-        let (lock, claim) = guarded(kind, &["t", "u"]).await;
-        let worker = lock.world.worker().await;
-        lock.world.admin(fault).await;
-        lock.world.admin("grant all on t to public").await;
+            lock.world.admin("select pg_advisory_lock(1)").await;
+            let mut restore = lock.tool("pg_restore", options);
+            restore.arg(path);
+            let restoring = tokio::task::spawn_blocking(|| output(restore));
 
-        let boundary = lock.world.boundary().with_history(GuardHistory::Installed);
-        let drill = async |floor| {
-            let request = fencedlock_store::ExamineRequest {
-                is_drill: true,
-                ..lock.request(floor)
+            let is_loading = "select count(*) > 0 from pg_stat_activity where datname = current_database() and wait_event = 'advisory'";
+            while !restoring.is_finished() {
+                let was_loading = lock.world.admin(is_loading).await == "t";
+                operate(&lock, GuardHistory::Installed).await;
+                if was_loading {
+                    lock.world.admin("select pg_advisory_unlock_all()").await;
+                }
+            }
+            restoring.await.unwrap();
+            assert_restored(&lock, &former, &format!("{options:?}")).await;
+        }
+    }
+
+    /// Each of these faults ends a proof early.
+    #[tokio::test]
+    async fn a_floor_takes_effect_beside_any_other_fault() {
+        let faults = [
+            "revoke all on t, u from APP; alter role APP rename to APP_renamed",
+            "revoke OWNER from OPERATOR; alter table u disable trigger user",
+            "drop table u",
+            "alter table BASE_canary_thing drop column id",
+            "drop table u; create table u (id int)",
+        ];
+        for (kind, fault) in [Kind::Tokens, Kind::Keys]
+            .into_iter()
+            .flat_map(|kind| faults.map(|fault| (kind, fault)))
+        {
+            let (lock, claim) = guarded(kind, &["t", "u"]).await;
+            let worker = lock.world.worker().await;
+            lock.world.admin(fault).await;
+            lock.world.admin("grant all on t to public").await;
+
+            let boundary = lock.world.boundary().with_history(GuardHistory::Installed);
+            let drill = async |floor| {
+                let request = fencedlock_store::ExamineRequest {
+                    is_drill: true,
+                    ..lock.request(floor)
+                };
+                let examined = fencedlock_test_servers::BackendExt::report(&boundary, &request)
+                    .await
+                    .unwrap();
+                assert!(examined.unfinished().is_some(), "{fault}: {examined:#?}");
+                examined.fence.unwrap().epoch.get()
             };
-            let examined = fencedlock_test_servers::BackendExt::report(&boundary, &request)
-                .await
-                .unwrap();
-            assert!(examined.unfinished().is_some(), "{fault}: {examined:#?}");
-            examined.fence.unwrap().epoch.get()
-        };
 
-        assert_eq!(
-            (drill(0).await, lock.write_on(&worker, &claim).await),
-            (1, "ok".to_owned()),
-            "{kind:?} {fault}"
-        );
-        assert_eq!(
-            (drill(1_000).await, lock.write_on(&worker, &claim).await),
-            (1_000, "FL002".to_owned()),
-            "{kind:?} {fault}"
-        );
+            assert_eq!(
+                (drill(0).await, lock.write_on(&worker, &claim).await),
+                (1, "ok".to_owned()),
+                "{kind:?} {fault}"
+            );
+            assert_eq!(
+                (drill(1_000).await, lock.write_on(&worker, &claim).await),
+                (1_000, "FL002".to_owned()),
+                "{kind:?} {fault}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_restored_partition_is_awaited_and_a_new_one_is_not() {
+        let (lock, _) = guarded(Kind::Lease, &["*"]).await;
+        let db = &lock.world.db;
+        db.create_table("log", "(day int) partition by list (day)")
+            .await;
+        for day in [1, 2] {
+            lock.world.admin("drop table if exists log_1").await;
+            db.create_table(
+                &format!("log_{day}"),
+                &format!("partition of log for values in ({day})"),
+            )
+            .await;
+            assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
+        }
+
+        let dump = output(lock.tool("pg_dump", &["--clean", "--table=log_2"]));
+        let outcome = load_in_steps(&lock, &dump, GuardHistory::Installed).await;
+        assert_eq!(outcome, (String::new(), true));
+        assert_eq!(operate(&lock, GuardHistory::Installed).await, "proven");
     }
 }

@@ -210,62 +210,6 @@ const OF_A_STATEMENT: &[&str] = &[
     "alter policy mine on report using (false)",
 ];
 
-/// Roles concern every database, so this needs a server of its own.
-#[tokio::test]
-async fn every_input_of_the_audit_is_followed() {
-    let server = Server::start("inputs", &[]);
-    let mut world = World::on(&server).await;
-    world
-        .declare(
-            "exemptRoles",
-            serde_json::json!([{"role": "dba", "reason": "r"}]),
-        )
-        .await;
-    world.admin(AROUND_A_GUARD).await;
-    let version: u32 = world
-        .admin("select current_setting('server_version_num')::int / 10000")
-        .await
-        .parse()
-        .unwrap();
-    let mut follower = follower::Follower::new(&world.boundary().with_poll_period(PERIOD));
-    assert!(follower.has_changed().await, "the first check");
-    for (_, change, undo) in OF_A_GUARD.iter().filter(|(since, ..)| version >= *since) {
-        // After these rounds, only a changed marker leads to a new snapshot.
-        assert!(!follower.has_changed().await, "before {change}");
-        for statement in [change, undo] {
-            world.admin(statement).await;
-            assert!(follower.has_changed().await, "{statement}");
-        }
-    }
-    world
-        .admin("create role ci login password 'ci' in role OWNER")
-        .await;
-    let session = world.db.session("ci").await;
-    world.admin("alter role ci nologin").await;
-    assert!(follower.has_changed().await && !follower.has_changed().await);
-    drop(session);
-    world.db.until_disconnected("ci").await;
-    assert!(
-        follower.has_changed().await,
-        "the last session of a role without LOGIN"
-    );
-    drop(follower);
-
-    let app = App::on(&server, "last_fence bigint not null default 0").await;
-    let run = async |sql: &str| text(&app.db.admin, &sql.replace("APP", &app.db.writer)).await;
-    run(AROUND_A_STATEMENT).await;
-    let mut follower = follower::Follower::new(
-        &app.boundary(HELD, WritesPerEpoch::Many)
-            .with_poll_period(PERIOD),
-    );
-    assert!(follower.has_changed().await, "the first check");
-    for change in OF_A_STATEMENT {
-        assert!(!follower.has_changed().await, "before {change}");
-        run(change).await;
-        assert!(follower.has_changed().await, "{change}");
-    }
-}
-
 #[tokio::test]
 async fn unrelated_grants_and_the_operators_probes_cause_no_examination() {
     let world = World::new().await;
@@ -321,4 +265,64 @@ async fn a_privilege_that_returns_after_an_examination_is_followed() {
     world.admin("grant trigger on t to APP").await;
     next_change().await;
     assert_eq!(examine(&boundary).await.bypasses().len(), 1);
+}
+
+mod extended {
+    use super::*;
+
+    /// Roles concern every database, so this needs a server of its own.
+    #[tokio::test]
+    async fn every_input_of_the_audit_is_followed() {
+        let server = Server::start("inputs", &[]);
+        let mut world = World::on(&server).await;
+        world
+            .declare(
+                "exemptRoles",
+                serde_json::json!([{"role": "dba", "reason": "r"}]),
+            )
+            .await;
+        world.admin(AROUND_A_GUARD).await;
+        let version: u32 = world
+            .admin("select current_setting('server_version_num')::int / 10000")
+            .await
+            .parse()
+            .unwrap();
+        let mut follower = follower::Follower::new(&world.boundary().with_poll_period(PERIOD));
+        assert!(follower.has_changed().await, "the first check");
+        for (_, change, undo) in OF_A_GUARD.iter().filter(|(since, ..)| version >= *since) {
+            // After these rounds, only a changed marker leads to a new snapshot.
+            assert!(!follower.has_changed().await, "before {change}");
+            for statement in [change, undo] {
+                world.admin(statement).await;
+                assert!(follower.has_changed().await, "{statement}");
+            }
+        }
+        world
+            .admin("create role ci login password 'ci' in role OWNER")
+            .await;
+        let session = world.db.session("ci").await;
+        world.admin("alter role ci nologin").await;
+        assert!(follower.has_changed().await && !follower.has_changed().await);
+        drop(session);
+        world.db.until_disconnected("ci").await;
+        assert!(
+            follower.has_changed().await,
+            "the last session of a role without LOGIN"
+        );
+        drop(follower);
+
+        let app = App::on(&server, "last_fence bigint not null default 0").await;
+        let run = async |sql: &str| text(&app.db.admin, &sql.replace("APP", &app.db.writer)).await;
+        run(AROUND_A_STATEMENT).await;
+        let mut follower = follower::Follower::new(
+            &app.boundary(HELD, WritesPerEpoch::Many)
+                .with_poll_period(PERIOD),
+        );
+        assert!(follower.has_changed().await, "the first check");
+        for change in OF_A_STATEMENT {
+            assert!(!follower.has_changed().await, "before {change}");
+            run(change).await;
+            assert!(follower.has_changed().await, "{change}");
+        }
+    }
 }

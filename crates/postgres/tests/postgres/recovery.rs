@@ -21,40 +21,6 @@ async fn proven(boundary: &Postgres) -> Proven {
         .expect("the boundary is proven")
 }
 
-/// After a crash with asynchronous commits, a completed activation persists and the proof stays valid.
-#[tokio::test]
-async fn an_activation_survives_a_crash_with_asynchronous_commits() {
-    let server = Server::start("crash", &["synchronous_commit=off", "wal_writer_delay=10s"]);
-    let db = Db::on(&server).await;
-    let boundary = db.boundary(GuardMode::Enforce);
-    let before = proven(&boundary).await;
-    for epoch in 1..20 {
-        assert_eq!(activate(&boundary, epoch, "a").await, Activation::Activated);
-        server.command("crash");
-        let fence = boundary.observe().await.unwrap().fence.unwrap();
-        assert_eq!(fence.epoch.get(), epoch, "a crash lost the activation");
-        if epoch % 7 == 0 {
-            let stale = connect(&db.url(&db.writer)).await;
-            stale
-                .batch_execute(&format!(
-                    "set fencedlock.claim = '{}'",
-                    claim(epoch - 1, "a")
-                ))
-                .await
-                .unwrap();
-            assert_eq!(activate(&boundary, epoch, "a").await, Activation::Activated);
-            assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002");
-        }
-    }
-    let after = examine(&boundary).await;
-    assert_eq!(
-        before.void(Some(1), &after.guard, &after.server),
-        None,
-        "the same server"
-    );
-    assert_eq!(after.not_durable(), None);
-}
-
 #[tokio::test]
 async fn non_durable_settings_are_reported() {
     for (setting, word) in [
@@ -477,5 +443,39 @@ mod extended {
             boundary.observe().await.unwrap().fence.unwrap().epoch.get(),
             1
         );
+    }
+
+    /// After a crash with asynchronous commits, a completed activation persists and the proof stays valid.
+    #[tokio::test]
+    async fn an_activation_survives_a_crash_with_asynchronous_commits() {
+        let server = Server::start("crash", &["synchronous_commit=off", "wal_writer_delay=10s"]);
+        let db = Db::on(&server).await;
+        let boundary = db.boundary(GuardMode::Enforce);
+        let before = proven(&boundary).await;
+        for epoch in 1..20 {
+            assert_eq!(activate(&boundary, epoch, "a").await, Activation::Activated);
+            server.command("crash");
+            let fence = boundary.observe().await.unwrap().fence.unwrap();
+            assert_eq!(fence.epoch.get(), epoch, "a crash lost the activation");
+            if epoch % 7 == 0 {
+                let stale = connect(&db.url(&db.writer)).await;
+                stale
+                    .batch_execute(&format!(
+                        "set fencedlock.claim = '{}'",
+                        claim(epoch - 1, "a")
+                    ))
+                    .await
+                    .unwrap();
+                assert_eq!(activate(&boundary, epoch, "a").await, Activation::Activated);
+                assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002");
+            }
+        }
+        let after = examine(&boundary).await;
+        assert_eq!(
+            before.void(Some(1), &after.guard, &after.server),
+            None,
+            "the same server"
+        );
+        assert_eq!(after.not_durable(), None);
     }
 }

@@ -12,151 +12,6 @@ use crate::{changes::Follower, takes::examine_external};
 
 const STREAMING: &str = "select count(*) from pg_stat_replication where state = 'streaming'";
 
-/// With ordered tokens, a standby that can be promoted without the last take is a limit.
-#[tokio::test]
-async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
-    let server = Server::start("quorum", &["wal_level=logical"]);
-    let db = Db::on(&server).await;
-    // On Amazon RDS, `pg_monitor` stands in for `pg_read_all_stats`.
-    let grant = format!(
-        "revoke pg_read_all_stats from {0}; grant pg_monitor to {0}",
-        db.operator
-    );
-    db.admin.batch_execute(&grant).await.unwrap();
-    let boundary = db.boundary(GuardMode::Enforce);
-    let limits = async || {
-        examine_external(&boundary, 0)
-            .await
-            .limits()
-            .into_iter()
-            .map(|limit| limit.message)
-            .collect::<Vec<_>>()
-    };
-
-    // A logical decoding consumer and a throttled base backup.
-    db.admin
-        .batch_execute(
-            "create table big as select repeat('x', 1000) from generate_series(1, 30000)",
-        )
-        .await
-        .unwrap();
-    let url = server.url("postgres", &db.name);
-    let mut consumer = Command::new("pg_recvlogical")
-        .args([
-            "--create-slot",
-            "--start",
-            "--slot=consumer",
-            "--plugin=test_decoding",
-            "--file=-",
-            "--dbname",
-            &url,
-        ])
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
-    let mut backup = Command::new("pg_basebackup")
-        .args([
-            "--format=tar",
-            "--max-rate=32",
-            "--checkpoint=fast",
-            "--dbname",
-            &url,
-            "--pgdata",
-        ])
-        .arg(server.dir.join("backup"))
-        .spawn()
-        .unwrap();
-    until(
-        &db.admin,
-        "select count(distinct application_name) from pg_stat_replication where state in ('streaming', \
-         'backup')",
-        "2",
-    )
-    .await;
-    until(&db.admin, STREAMING, "2").await;
-    assert_eq!(
-        limits().await,
-        Vec::<String>::new(),
-        "these clients cannot be promoted"
-    );
-
-    consumer.kill().unwrap();
-    consumer.wait().unwrap();
-    // A base backup streams WAL in a separate process.
-    text(
-        &db.admin,
-        "select count(pg_terminate_backend(pid)) from pg_stat_replication",
-    )
-    .await;
-    assert!(!backup.wait().unwrap().success());
-    until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
-
-    let ready = server.command(&format!("standby {}", server.dir.join("standby").display()));
-    assert!(ready.starts_with("ready "), "{ready}");
-    until(&db.admin, STREAMING, "1").await;
-    for (names, expected) in [
-        ("", Some("is asynchronous")),
-        ("ANY 1 (walreceiver)", None),
-        ("walreceiver", None),
-        // A listed server that is not connected confirms nothing. CloudNativePG lists even the primary.
-        ("ANY 1 (walreceiver, other)", None),
-        ("FIRST 1 (other, walreceiver)", None),
-    ] {
-        db.admin
-            .batch_execute(&format!(
-                "alter system set synchronous_standby_names = '{names}'"
-            ))
-            .await
-            .unwrap();
-        server.command("reload");
-        let state = if names.is_empty() {
-            "async"
-        } else if names.starts_with("ANY") {
-            "quorum"
-        } else {
-            "sync"
-        };
-        until(
-            &db.admin,
-            "select sync_state from pg_stat_replication",
-            state,
-        )
-        .await;
-        until(&db.admin, "show synchronous_standby_names", names).await;
-        let limits = limits().await;
-        assert_eq!(
-            limits.len(),
-            usize::from(expected.is_some()),
-            "{names}: {limits:?}"
-        );
-        assert!(
-            expected.is_none_or(|expected| limits[0].contains(expected)),
-            "{names}: {limits:?}"
-        );
-    }
-
-    // Under CloudNativePG, the limit names its own setting.
-    text(
-        &db.admin,
-        &format!("alter role {} set cnpg.config_sha256 = 'x'", db.operator),
-    )
-    .await;
-
-    text(&db.admin, "alter system reset synchronous_standby_names").await;
-    server.command("reload");
-    until(
-        &db.admin,
-        "select sync_state from pg_stat_replication",
-        "async",
-    )
-    .await;
-
-    let limits = examine_external(&db.boundary(GuardMode::Enforce), 0)
-        .await
-        .limits();
-    assert!(limits[0].message.contains("failoverQuorum"), "{limits:?}");
-}
-
 /// A cluster manager may empty `synchronous_standby_names` when a standby falls behind.
 #[tokio::test]
 async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations() {
@@ -475,5 +330,150 @@ mod extended {
             .await,
             "FL002"
         );
+    }
+
+    /// With ordered tokens, a standby that can be promoted without the last take is a limit.
+    #[tokio::test]
+    async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
+        let server = Server::start("quorum", &["wal_level=logical"]);
+        let db = Db::on(&server).await;
+        // On Amazon RDS, `pg_monitor` stands in for `pg_read_all_stats`.
+        let grant = format!(
+            "revoke pg_read_all_stats from {0}; grant pg_monitor to {0}",
+            db.operator
+        );
+        db.admin.batch_execute(&grant).await.unwrap();
+        let boundary = db.boundary(GuardMode::Enforce);
+        let limits = async || {
+            examine_external(&boundary, 0)
+                .await
+                .limits()
+                .into_iter()
+                .map(|limit| limit.message)
+                .collect::<Vec<_>>()
+        };
+
+        // A logical decoding consumer and a throttled base backup.
+        db.admin
+            .batch_execute(
+                "create table big as select repeat('x', 1000) from generate_series(1, 30000)",
+            )
+            .await
+            .unwrap();
+        let url = server.url("postgres", &db.name);
+        let mut consumer = Command::new("pg_recvlogical")
+            .args([
+                "--create-slot",
+                "--start",
+                "--slot=consumer",
+                "--plugin=test_decoding",
+                "--file=-",
+                "--dbname",
+                &url,
+            ])
+            .stdout(Stdio::null())
+            .spawn()
+            .unwrap();
+        let mut backup = Command::new("pg_basebackup")
+            .args([
+                "--format=tar",
+                "--max-rate=32",
+                "--checkpoint=fast",
+                "--dbname",
+                &url,
+                "--pgdata",
+            ])
+            .arg(server.dir.join("backup"))
+            .spawn()
+            .unwrap();
+        until(
+            &db.admin,
+            "select count(distinct application_name) from pg_stat_replication where state in ('streaming', \
+             'backup')",
+            "2",
+        )
+        .await;
+        until(&db.admin, STREAMING, "2").await;
+        assert_eq!(
+            limits().await,
+            Vec::<String>::new(),
+            "these clients cannot be promoted"
+        );
+
+        consumer.kill().unwrap();
+        consumer.wait().unwrap();
+        // A base backup streams WAL in a separate process.
+        text(
+            &db.admin,
+            "select count(pg_terminate_backend(pid)) from pg_stat_replication",
+        )
+        .await;
+        assert!(!backup.wait().unwrap().success());
+        until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
+
+        let ready = server.command(&format!("standby {}", server.dir.join("standby").display()));
+        assert!(ready.starts_with("ready "), "{ready}");
+        until(&db.admin, STREAMING, "1").await;
+        for (names, expected) in [
+            ("", Some("is asynchronous")),
+            ("ANY 1 (walreceiver)", None),
+            ("walreceiver", None),
+            // A listed server that is not connected confirms nothing. CloudNativePG lists even the primary.
+            ("ANY 1 (walreceiver, other)", None),
+            ("FIRST 1 (other, walreceiver)", None),
+        ] {
+            db.admin
+                .batch_execute(&format!(
+                    "alter system set synchronous_standby_names = '{names}'"
+                ))
+                .await
+                .unwrap();
+            server.command("reload");
+            let state = if names.is_empty() {
+                "async"
+            } else if names.starts_with("ANY") {
+                "quorum"
+            } else {
+                "sync"
+            };
+            until(
+                &db.admin,
+                "select sync_state from pg_stat_replication",
+                state,
+            )
+            .await;
+            until(&db.admin, "show synchronous_standby_names", names).await;
+            let limits = limits().await;
+            assert_eq!(
+                limits.len(),
+                usize::from(expected.is_some()),
+                "{names}: {limits:?}"
+            );
+            assert!(
+                expected.is_none_or(|expected| limits[0].contains(expected)),
+                "{names}: {limits:?}"
+            );
+        }
+
+        // Under CloudNativePG, the limit names its own setting.
+        text(
+            &db.admin,
+            &format!("alter role {} set cnpg.config_sha256 = 'x'", db.operator),
+        )
+        .await;
+
+        text(&db.admin, "alter system reset synchronous_standby_names").await;
+        server.command("reload");
+        until(
+            &db.admin,
+            "select sync_state from pg_stat_replication",
+            "async",
+        )
+        .await;
+
+        let limits = examine_external(&db.boundary(GuardMode::Enforce), 0)
+            .await
+            .limits();
+        assert!(limits[0].message.contains("failoverQuorum"), "{limits:?}");
     }
 }

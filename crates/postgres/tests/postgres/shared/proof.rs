@@ -53,11 +53,6 @@ pub async fn every_layout_is_proven_on(server: &Server) {
 }
 
 #[tokio::test]
-async fn every_layout_is_proven() {
-    every_layout_is_proven_on(Server::shared()).await;
-}
-
-#[tokio::test]
 async fn the_probes_find_each_defect() {
     let cases: [(Defects, Probe); 9] = [
         (
@@ -107,60 +102,6 @@ async fn the_probes_find_each_defect() {
         assert!(
             matches!(outcome, Some(Outcome::Failed(..))),
             "{defects:?}: {examined:#?}"
-        );
-    }
-}
-
-#[tokio::test]
-async fn a_claim_counts_as_seen_only_if_it_is_valid_and_from_a_writer_role() {
-    for (has_keys, mode) in [
-        (false, GuardMode::Enforce),
-        (false, GuardMode::Observe),
-        (true, GuardMode::Enforce),
-        (true, GuardMode::Observe),
-    ] {
-        let mut world = World {
-            has_keys,
-            mode,
-            ..World::new().await
-        };
-        let is_seen =
-            async |world: &World| !limits(&world.examine().await).contains(&LimitName::NoClaimSeen);
-        assert!(!is_seen(&world).await);
-        let worker = world.worker().await;
-        let current = if has_keys {
-            take(&worker, "1").await
-        } else {
-            activate(&world.boundary(), 2, "b").await;
-            claim(2, "b")
-        };
-        write(&worker, &claim(1, "a")).await;
-        for other in [&world.web().await, &world.db.admin] {
-            assert_eq!(write(other, &current).await, "ok");
-        }
-        assert!(
-            !is_seen(&world).await,
-            "neither by probes, stale claims nor other roles"
-        );
-        assert_eq!(
-            write(&worker, &format!("team/other=1@x\n{current}")).await,
-            "ok"
-        );
-        assert!(is_seen(&world).await);
-        world.declare("patience", json!("50s")).await;
-        assert!(is_seen(&world).await, "it outlasts an upgrade");
-        world
-            .admin("create role APP_unused; grant APP_unused to OPERATOR")
-            .await;
-        world
-            .declare(
-                "writerRoles",
-                json!([format!("{}_unused", world.db.writer)]),
-            )
-            .await;
-        assert!(
-            !is_seen(&world).await,
-            "but not a change of the writer roles"
         );
     }
 }
@@ -294,51 +235,6 @@ async fn a_cached_sequence_lets_a_stale_ticket_pass() {
         let stale = ticket(&a).await;
         take(&b, "1").await;
         assert_eq!(take_with(&a, &stale, "1").await == "FL004", is_refused);
-    }
-}
-
-#[tokio::test]
-async fn an_altered_trigger_is_reported_and_repaired() {
-    let trigger = fencedlock_postgres::trigger("team", "db", "writer");
-    let replace = |condition: &str, arguments: &str| {
-        format!(
-            "create or replace trigger {trigger} before insert or update or delete or truncate on t for each \
-             statement {condition} execute function BASE_guard({arguments}); alter table t enable always trigger \
-             {trigger}"
-        )
-    };
-    for sql in [
-        replace("when (false)", "'Enforce', 'id'"),
-        replace("", "'Enforce'"),
-        "create or replace function BASE_condition() returns boolean language plpgsql stable as 'begin return false; end'"
-            .to_owned(),
-        "alter function BASE_condition() set fencedlock.claim = ''".to_owned(),
-        "alter function BASE_condition() volatile; create function BASE_condition(int) returns boolean language \
-         plpgsql stable as 'begin return true; end'"
-            .to_owned(),
-        "revoke execute on function BASE_condition() from public".to_owned(),
-        format!("alter table t disable trigger {trigger}"),
-        format!("alter table t disable trigger {trigger}_key"),
-        format!(
-            "create or replace trigger {trigger}_key after insert or update or delete on t for each row when \
-             (false) execute function BASE_check_key('id'); alter table t enable always trigger {trigger}_key"
-        ),
-        format!(
-            "create or replace trigger {trigger}_key before update on t for each row when (new.id = 1) execute \
-             function BASE_check_key('id')"
-        ),
-        // A restored dump has other table OIDs than the fence records.
-        format!("update BASE_fence set guarded = '{{1}}'; alter table t disable trigger {trigger}"),
-        "drop table BASE_keys".to_owned(),
-    ] {
-        let mut world = World { has_keys: true, ..World::new().await };
-        world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
-        world.admin(&sql).await;
-        assert!(world.examine().await.guard_altered().is_some(), "{sql}");
-        let mut request = world.request(0);
-        request.repair = true;
-        let repaired = world.boundary().examine_now(&request).await.unwrap();
-        assert!(is_proven(&repaired), "{sql}: {repaired:#?}");
     }
 }
 
@@ -534,4 +430,113 @@ async fn no_key_appears_in_a_report_or_an_error() {
     );
     let everything = format!("{report:?} {refused:?} {stale:?}");
     assert!(!everything.contains("secret-key"), "{everything}");
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_altered_trigger_is_reported_and_repaired() {
+        let trigger = fencedlock_postgres::trigger("team", "db", "writer");
+        let replace = |condition: &str, arguments: &str| {
+            format!(
+                "create or replace trigger {trigger} before insert or update or delete or truncate on t for each \
+                 statement {condition} execute function BASE_guard({arguments}); alter table t enable always trigger \
+                 {trigger}"
+            )
+        };
+        for sql in [
+            replace("when (false)", "'Enforce', 'id'"),
+            replace("", "'Enforce'"),
+            "create or replace function BASE_condition() returns boolean language plpgsql stable as 'begin return false; end'"
+                .to_owned(),
+            "alter function BASE_condition() set fencedlock.claim = ''".to_owned(),
+            "alter function BASE_condition() volatile; create function BASE_condition(int) returns boolean language \
+             plpgsql stable as 'begin return true; end'"
+                .to_owned(),
+            "revoke execute on function BASE_condition() from public".to_owned(),
+            format!("alter table t disable trigger {trigger}"),
+            format!("alter table t disable trigger {trigger}_key"),
+            format!(
+                "create or replace trigger {trigger}_key after insert or update or delete on t for each row when \
+                 (false) execute function BASE_check_key('id'); alter table t enable always trigger {trigger}_key"
+            ),
+            format!(
+                "create or replace trigger {trigger}_key before update on t for each row when (new.id = 1) execute \
+                 function BASE_check_key('id')"
+            ),
+            // A restored dump has other table OIDs than the fence records.
+            format!("update BASE_fence set guarded = '{{1}}'; alter table t disable trigger {trigger}"),
+            "drop table BASE_keys".to_owned(),
+        ] {
+            let mut world = World { has_keys: true, ..World::new().await };
+            world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
+            world.admin(&sql).await;
+            assert!(world.examine().await.guard_altered().is_some(), "{sql}");
+            let mut request = world.request(0);
+            request.repair = true;
+            let repaired = world.boundary().examine_now(&request).await.unwrap();
+            assert!(is_proven(&repaired), "{sql}: {repaired:#?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn every_layout_is_proven() {
+        every_layout_is_proven_on(Server::shared()).await;
+    }
+
+    #[tokio::test]
+    async fn a_claim_counts_as_seen_only_if_it_is_valid_and_from_a_writer_role() {
+        for (has_keys, mode) in [
+            (false, GuardMode::Enforce),
+            (false, GuardMode::Observe),
+            (true, GuardMode::Enforce),
+            (true, GuardMode::Observe),
+        ] {
+            let mut world = World {
+                has_keys,
+                mode,
+                ..World::new().await
+            };
+            let is_seen = async |world: &World| {
+                !limits(&world.examine().await).contains(&LimitName::NoClaimSeen)
+            };
+            assert!(!is_seen(&world).await);
+            let worker = world.worker().await;
+            let current = if has_keys {
+                take(&worker, "1").await
+            } else {
+                activate(&world.boundary(), 2, "b").await;
+                claim(2, "b")
+            };
+            write(&worker, &claim(1, "a")).await;
+            for other in [&world.web().await, &world.db.admin] {
+                assert_eq!(write(other, &current).await, "ok");
+            }
+            assert!(
+                !is_seen(&world).await,
+                "neither by probes, stale claims nor other roles"
+            );
+            assert_eq!(
+                write(&worker, &format!("team/other=1@x\n{current}")).await,
+                "ok"
+            );
+            assert!(is_seen(&world).await);
+            world.declare("patience", json!("50s")).await;
+            assert!(is_seen(&world).await, "it outlasts an upgrade");
+            world
+                .admin("create role APP_unused; grant APP_unused to OPERATOR")
+                .await;
+            world
+                .declare(
+                    "writerRoles",
+                    json!([format!("{}_unused", world.db.writer)]),
+                )
+                .await;
+            assert!(
+                !is_seen(&world).await,
+                "but not a change of the writer roles"
+            );
+        }
+    }
 }

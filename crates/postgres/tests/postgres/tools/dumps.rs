@@ -38,29 +38,6 @@ async fn a_role_that_could_dump_the_database_still_can() {
     }
 }
 
-#[tokio::test]
-async fn a_superuser_restores_the_guard_with_the_data() {
-    for (guard, options) in MODES.into_iter().zip(["", "--single-transaction"]) {
-        let mut application = Application::guarded(Server::shared(), guard).await;
-        application.check("the installation").await;
-        application.shell(DUMP, &[]);
-        let restore =
-            format!(r#"pg_restore --clean --if-exists {options} --dbname="$ADMIN_URL" app.dump"#);
-        application.shell(&restore, &[]);
-        if guard == (GuardMode::Enforce, false) {
-            assert_eq!(application.writes().await, ["ok", "40001", "40001"]);
-        }
-        application.take_over(9).await;
-        application.check(&restore).await;
-
-        // The dump's fence is that of an owner that has since been replaced.
-        if guard == (GuardMode::Enforce, false) {
-            application.shell(&restore, &[]);
-            assert_eq!(application.verdict().await.0, "Unproven NotActivated");
-        }
-    }
-}
-
 mod extended {
     use super::*;
 
@@ -134,6 +111,30 @@ mod extended {
                 assert!(claim.starts_with("team/writer="), "{claim}");
             }
             application.check("a copy was opened").await;
+        }
+    }
+
+    #[tokio::test]
+    async fn a_superuser_restores_the_guard_with_the_data() {
+        for (guard, options) in MODES.into_iter().zip(["", "--single-transaction"]) {
+            let mut application = Application::guarded(Server::shared(), guard).await;
+            application.check("the installation").await;
+            application.shell(DUMP, &[]);
+            let restore = format!(
+                r#"pg_restore --clean --if-exists {options} --dbname="$ADMIN_URL" app.dump"#
+            );
+            application.shell(&restore, &[]);
+            if guard == (GuardMode::Enforce, false) {
+                assert_eq!(application.writes().await, ["ok", "40001", "40001"]);
+            }
+            application.take_over(9).await;
+            application.check(&restore).await;
+
+            // The dump's fence is that of an owner that has since been replaced.
+            if guard == (GuardMode::Enforce, false) {
+                application.shell(&restore, &[]);
+                assert_eq!(application.verdict().await.0, "Unproven NotActivated");
+            }
         }
     }
 }

@@ -116,69 +116,6 @@ async fn assert_withheld(application: &Application) {
 }
 
 #[tokio::test]
-async fn a_published_database_gets_no_guard_until_that_is_accepted() {
-    for guard in GUARDS {
-        let mut application = Application::unguarded(server(), guard).await;
-        let subscriber = Subscriber::of(
-            &application.world.db,
-            "create table t (id int primary key, v text)",
-        )
-        .await;
-        assert_withheld(&application).await;
-        assert_eq!(
-            application
-                .world
-                .admin("select to_regnamespace('fencedlock') is null")
-                .await,
-            "t"
-        );
-        subscriber.follows("t", 10).await;
-
-        let accepted: serde_json::Value =
-            serde_saphyr::from_str(&recipe("yaml", "acceptSideEffects")).unwrap();
-        application.accepted_effects =
-            serde_json::from_value(accepted["spec"]["acceptSideEffects"].clone()).unwrap();
-        let log = || std::fs::read_to_string(server().dir.join("data.log")).unwrap();
-        let logged = log().len();
-        application.install().await;
-        eventually(
-            "the subscriber to stop, as the refusal has announced",
-            async || {
-                let new = log().split_off(logged);
-                if new.contains("target relation \"fencedlock.") {
-                    Ok(())
-                } else {
-                    Err(new)
-                }
-            },
-        )
-        .await;
-
-        let prepare = recipe("sh", "SUBSCRIBER_URL");
-        for _ in 0..2 {
-            application.shell(&prepare, &[("SUBSCRIBER_URL", &subscriber.url)]);
-        }
-        subscriber.follows("t", 11).await;
-        text(
-            &subscriber.client,
-            &format!("alter subscription {} refresh publication", subscriber.name),
-        )
-        .await;
-        until(
-            &subscriber.client,
-            "select bool_and(srsubstate in ('s', 'r')) from pg_subscription_rel",
-            "t",
-        )
-        .await;
-        application.take_over(9).await;
-        application.report(true).await;
-        subscriber.follows("t", 12).await;
-        subscriber.end().await;
-        application.check("logical replication").await;
-    }
-}
-
-#[tokio::test]
 async fn a_guard_in_mode_observe_gives_no_grant_to_an_enforcing_boundary() {
     let mut application = Application::guarded(server(), (GuardMode::Observe, false)).await;
     application
@@ -331,5 +268,68 @@ mod extended {
             .await;
         application.install().await;
         application.check("a publication of schema public").await;
+    }
+
+    #[tokio::test]
+    async fn a_published_database_gets_no_guard_until_that_is_accepted() {
+        for guard in GUARDS {
+            let mut application = Application::unguarded(server(), guard).await;
+            let subscriber = Subscriber::of(
+                &application.world.db,
+                "create table t (id int primary key, v text)",
+            )
+            .await;
+            assert_withheld(&application).await;
+            assert_eq!(
+                application
+                    .world
+                    .admin("select to_regnamespace('fencedlock') is null")
+                    .await,
+                "t"
+            );
+            subscriber.follows("t", 10).await;
+
+            let accepted: serde_json::Value =
+                serde_saphyr::from_str(&recipe("yaml", "acceptSideEffects")).unwrap();
+            application.accepted_effects =
+                serde_json::from_value(accepted["spec"]["acceptSideEffects"].clone()).unwrap();
+            let log = || std::fs::read_to_string(server().dir.join("data.log")).unwrap();
+            let logged = log().len();
+            application.install().await;
+            eventually(
+                "the subscriber to stop, as the refusal has announced",
+                async || {
+                    let new = log().split_off(logged);
+                    if new.contains("target relation \"fencedlock.") {
+                        Ok(())
+                    } else {
+                        Err(new)
+                    }
+                },
+            )
+            .await;
+
+            let prepare = recipe("sh", "SUBSCRIBER_URL");
+            for _ in 0..2 {
+                application.shell(&prepare, &[("SUBSCRIBER_URL", &subscriber.url)]);
+            }
+            subscriber.follows("t", 11).await;
+            text(
+                &subscriber.client,
+                &format!("alter subscription {} refresh publication", subscriber.name),
+            )
+            .await;
+            until(
+                &subscriber.client,
+                "select bool_and(srsubstate in ('s', 'r')) from pg_subscription_rel",
+                "t",
+            )
+            .await;
+            application.take_over(9).await;
+            application.report(true).await;
+            subscriber.follows("t", 12).await;
+            subscriber.end().await;
+            application.check("logical replication").await;
+        }
     }
 }
