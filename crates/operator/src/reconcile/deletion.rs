@@ -146,15 +146,7 @@ impl Deletion {
         if self.deleted == Missing::Lock && !deletion::opens(&self.boundary) {
             // The policy may have been set just before the deletion, and another watch reports that.
             self.pause(REPLACEMENT_TIME).await;
-            let cached = self
-                .shard
-                .caches
-                .boundaries
-                .get(&self.id.boundary)
-                .and_then(|parsed| parsed.object.ok());
-
-            let uid = self.boundary.metadata.uid.clone();
-            let Some(cached) = cached.filter(|cached| cached.metadata.uid == uid) else {
+            let Some(cached) = self.cached() else {
                 return;
             };
             self.boundary = cached;
@@ -193,9 +185,7 @@ impl Deletion {
 
         for (failures, delay) in (1..).zip(RETRIES.build()) {
             // A restore can bring the same object back, which the store cannot tell.
-            let cached = shard.caches.boundaries.get(key);
-            let cached = cached.and_then(|parsed| parsed.object.ok());
-            if cached.is_some_and(|cached| cached.metadata.uid == self.boundary.metadata.uid) {
+            if self.cached().is_some() {
                 return;
             }
 
@@ -221,6 +211,13 @@ impl Deletion {
             }
             self.pause(delay).await;
         }
+    }
+
+    /// The boundary as the cache has it now, unless it is gone or was replaced.
+    fn cached(&self) -> Option<WriteBoundary> {
+        let parsed = self.shard.caches.boundaries.get(&self.id.boundary)?;
+        let cached = parsed.object.ok()?;
+        (cached.metadata.uid == self.boundary.metadata.uid).then_some(cached)
     }
 
     /// Sleeps, but only briefly once the operator is stopping.
