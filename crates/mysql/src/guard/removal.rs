@@ -33,13 +33,13 @@ async fn run_each(session: &mut Session, statements: Vec<String>) -> Result<()> 
 pub(crate) struct Removed {
     pub(crate) tables: BTreeSet<QualifiedName>,
     pub(crate) had_transactions: bool,
-    /// Whether the operator had dropped its triggers, after the deletion of a boundary in mode Observe.
-    was_abandoned: bool,
+    /// Whether it had a row that was not removed yet. Such a guard may have no triggers left.
+    was_installed: bool,
 }
 
 impl Removed {
     pub(crate) fn is_nothing(&self) -> bool {
-        self.tables.is_empty() && !self.had_transactions && !self.was_abandoned
+        self.tables.is_empty() && !self.was_installed
     }
 }
 
@@ -57,8 +57,9 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
     // A trigger that this user cannot see would fail every write once the guard's function is gone.
     let row = GuardRow::read(session, template).await?;
     let had_transactions = row.as_ref().is_some_and(GuardRow::is_checked);
-    let record = row.map_or_default(|row| row.record);
-    require_visible(session, &record.tables, &own).await?;
+    let was_installed = row.as_ref().is_some_and(|row| !row.is_removed);
+    let recorded = row.map_or_default(|row| row.record.tables);
+    require_visible(session, &recorded, &own).await?;
 
     for trigger in &own {
         ddl::drop_trigger(session, trigger).await?;
@@ -110,7 +111,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
     Ok(Removed {
         tables: own.iter().map(|trigger| trigger.table.clone()).collect(),
         had_transactions,
-        was_abandoned: record.is_abandoned,
+        was_installed,
     })
 }
 
