@@ -66,6 +66,11 @@ mod extended {
     #[tokio::test]
     async fn a_dump_without_our_schema_loads_into_a_new_database() {
         let application = Application::guarded(Server::shared(), (GuardMode::Enforce, true)).await;
+        // The list of a dump names the table's owner too, and `init` creates one with our prefix.
+        let own_trigger = "create role fencedlock_APP; alter table t owner to fencedlock_APP;
+            grant fencedlock_APP to OWNER;
+            create trigger own before update on t for each row execute function suppress_redundant_updates_trigger()";
+        application.world.admin(own_trigger).await;
         application.shell(&format!("{DUMP} --exclude-schema=fencedlock"), &[]);
         application
             .world
@@ -75,7 +80,10 @@ mod extended {
         let db = &application.world.db;
         let url = Server::shared().url("postgres", &format!("{}_new", db.name));
         application.shell(&recipe("sh", "$NEW_URL"), &[("NEW_URL", &url)]);
-        assert_eq!(text(&connect(&url).await, ROWS).await, "2");
+        let copy = connect(&url).await;
+        assert_eq!(text(&copy, ROWS).await, "2");
+        let triggers = "select string_agg(tgname, ',') from pg_trigger";
+        assert_eq!(text(&copy, triggers).await, "own");
     }
 
     #[tokio::test]
