@@ -104,7 +104,7 @@ fn a_function_may_gain_a_lock_that_needs_no_fence() {
 }
 
 #[test]
-fn the_manual_the_hint_and_the_hook_fail_on_a_new_lock() {
+fn the_manual_and_the_hook_fail_on_a_new_lock() {
     let command_in = |text: &str, marker: &str| {
         let line = text.lines().find(|line| line.contains(marker)).unwrap();
         let flags = &line[line.find(" --").unwrap()..];
@@ -115,7 +115,11 @@ fn the_manual_the_hint_and_the_hook_fail_on_a_new_lock() {
     let hook = include_str!("../../.pre-commit-hooks.yaml");
     assert!(!hook.contains("\n  files:"), "it must run for source code");
 
-    let commands = [manual, command_in(hook, "entry:")];
+    assert!(!manual.contains("--fail-on"), "the default must suffice");
+    fs::remove_file(project.path(".fencedlock.yaml")).unwrap();
+    let hook = format!("{} --baseline known.json", command_in(hook, "entry:"));
+
+    let commands = [manual, hook];
     let codes = || {
         commands.each_ref().map(|flags| {
             let flags: Vec<_> = flags.split_whitespace().collect();
@@ -123,18 +127,13 @@ fn the_manual_the_hint_and_the_hook_fail_on_a_new_lock() {
         })
     };
     assert_eq!(codes(), [1, 1]);
-    let relaxed = ["--fail-on", "warning", "--fail-on", "error"];
+    let relaxed = "--baseline known.json --fail-on warning --fail-on error";
+    let relaxed: Vec<_> = relaxed.split(' ').collect();
     assert_eq!(project.audit(&relaxed).code, 0, "a hook's args win");
+    assert_eq!(project.audit(&[]).code, 0, "there is no baseline");
 
     project.write_baseline();
     assert_eq!(codes(), [0, 0]);
-
-    let hint = project.run(&["--write-baseline", "known.json"]).stdout;
-    assert!(
-        String::from_utf8(hint)
-            .unwrap()
-            .contains("--fail-on warning")
-    );
 }
 
 #[test]

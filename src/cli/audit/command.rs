@@ -67,7 +67,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "LABEL")]
     #[arg(help = format!("The label that names a lock's team (default: {DEFAULT_TEAM_LABEL})"))]
     team_label: Option<String>,
-    /// The lowest severity that causes exit code 1 (default: error)
+    /// The lowest severity that causes exit code 1 (default: warning with a baseline, and otherwise error)
     #[arg(long, value_name = "SEVERITY", overrides_with = "fail_on")]
     fail_on: Option<FailOn>,
     /// Evaluate at this time instead of now, such as 2029-01-01T00:00:00Z, to preview expirations
@@ -114,7 +114,7 @@ Examples:
   fencedlock audit --cluster -A -o csv=locks.csv              its register, for a spreadsheet
   fencedlock audit deploy/ -o table -o sarif=audit.sarif      a table, and SARIF for code scanning
   fencedlock audit . --write-baseline known.json              accept the current findings
-  fencedlock audit . --baseline known.json --fail-on warning  then fail only on new ones
+  fencedlock audit . --baseline known.json                    then fail only on new ones
   fencedlock audit --cluster --scaffold > locks.yaml          a FencedLock for each undeclared lock
   fencedlock audit --explain shared-lease                     explain a rule
 
@@ -209,7 +209,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         let baseline = baseline_file::write(path, &result, &args.paths)?;
         writeln!(
             io::stdout(),
-            "Wrote {} and {} to {}: commit it, and pass it with --baseline and --fail-on warning",
+            "Wrote {} and {} to {}: commit it, and pass it with --baseline",
             plural(baseline.locks.len(), "lock"),
             plural(baseline.without_environments().findings.len(), "finding"),
             path.display()
@@ -226,7 +226,12 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     };
     write_report(args, &report)?;
 
-    let fail_on = args.fail_on.or(config.fail_on).unwrap_or(FailOn::Error);
+    // A new lock, and a critical one that has been removed since the baseline, are warnings.
+    let by_default = match options.baseline {
+        Some(_) => FailOn::Warning,
+        None => FailOn::Error,
+    };
+    let fail_on = args.fail_on.or(config.fail_on).unwrap_or(by_default);
     Ok(if fail_on.fails(&result) {
         EXIT_PROBLEM_FOUND
     } else {

@@ -122,14 +122,13 @@ fn first_distinct(
     commands
 }
 
-/// Adds the command that uses a baseline after the one that writes it. A new lock is only a warning, so the gate
-/// needs `--fail-on`.
+/// Adds the command that uses a baseline after the one that writes it.
 fn add_gate(commands: &mut Vec<(String, &'static str)>, write_baseline: &str, audit: &str) {
     if let Some(index) = commands
         .iter()
         .position(|(command, _)| command == write_baseline)
     {
-        let gate = format!("{audit} --baseline known.json --fail-on warning");
+        let gate = format!("{audit} --baseline known.json");
         commands.insert(index + 1, (gate, "then fail only on new ones"));
     }
 }
