@@ -113,6 +113,27 @@ def test_a_snapshot_of_postgres_undoes_migrations_and_keeps_the_original(postgre
         assert shop.execute("select to_regclass('paid')").fetchone() == (None,)
 
 
+def test_a_snapshot_of_postgres_keeps_the_settings_of_its_database(postgres_server: servers.Postgres, rig: Rig, tmp_path: Path) -> None:
+    database = role = f"shop_{rig.job}"
+    with postgres_server.connect("postgres", "postgres") as admin:
+        for statement in [
+            f"create role {role} login createdb password '{role}'",
+            f"create database {database} owner {role}",
+            f"alter database {database} set default_transaction_isolation = 'repeatable read'",
+            f"""alter database {database} set search_path = "a, 'b'", public""",
+            f"alter role {role} in database {database} set lock_timeout = '7s'",
+            f"alter role postgres in database {database} set log_statement = 'all'",
+        ]:
+            admin.execute(statement)
+    rig.environment["STORE_URL"] = postgres_server.url(database, role)
+    seen = tmp_path / "settings"
+    show = f'psql -XAt "$STORE_URL" -c "show transaction_isolation" -c "show search_path" -c "show lock_timeout" > {seen}'
+
+    rig.drill(["sh", "-c", show], "--yes", reset="@snapshot", expire="true", check="false")
+
+    assert seen.read_text().splitlines() == ["repeatable read", """"a, 'b'", public""", "7s"]
+
+
 @pytest.mark.parametrize(("worker", "expected"), [("SessionLock", "Failed"), ("FencedSessionLock", "Passed")])
 def test_sessions_ends_only_the_session_that_holds_the_lock(worker: str, expected: str, rig_on: Callable[[str], Rig]) -> None:
     rig = rig_on("mysql")

@@ -1,6 +1,6 @@
 //! Lets the worker use copies of a PostgreSQL database. The original only gets another name meanwhile, and is never dropped.
 
-use postgres_protocol::escape::escape_identifier;
+use postgres_protocol::escape::{escape_identifier, escape_literal};
 use tokio_postgres::{Client, Config, NoTls, types::Oid};
 
 use crate::relay::Route;
@@ -85,14 +85,43 @@ impl SavedDatabase {
     pub(super) async fn copy_anew(&self) -> Result<(), PostgresError> {
         let [name, saved, owner] =
             [&self.name, &self.saved, &self.owner].map(|name| escape_identifier(name));
-        self.replace_copy(&format!(
-            "create database {name} template {saved} owner {owner}"
-        ))
-        .await
+        let client = self.drop_copy().await?;
+        client
+            .batch_execute(&format!(
+                "create database {name} template {saved} owner {owner}"
+            ))
+            .await?;
+        self.copy_settings(&client).await
+    }
+
+    /// A copy inherits no setting, such as an isolation level, that belongs to the database or to the worker's role in it.
+    async fn copy_settings(&self, client: &Client) -> Result<(), PostgresError> {
+        let query = "select setrole = 0, option_name, option_value \
+                     from pg_db_role_setting, pg_options_to_table(setconfig) \
+                     where setdatabase = $1 and (setrole = 0 or pg_get_userbyid(setrole) = session_user)";
+
+        for row in client.query(query, &[&self.id]).await? {
+            let (is_for_all, option, value): (bool, &str, &str) =
+                (row.get(0), row.get(1), row.get(2));
+            let role = if is_for_all { "all" } else { "session_user" };
+            // Unlike a literal, `from current` keeps the quoting of a list such as search_path.
+            let statements = format!(
+                "select set_config({}, {}, true); alter role {role} in database {} set {} from current",
+                escape_literal(option),
+                escape_literal(value),
+                escape_identifier(&self.name),
+                escape_identifier(option)
+            );
+            client.batch_execute(&statements).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn put_back(&self) -> Result<(), PostgresError> {
-        self.replace_copy(&rename(&self.saved, &self.name)).await
+        let client = self.drop_copy().await?;
+        Ok(client
+            .batch_execute(&rename(&self.saved, &self.name))
+            .await?)
     }
 
     pub(super) fn how_to_put_back(&self) -> String {
@@ -100,7 +129,7 @@ impl SavedDatabase {
     }
 
     /// It connects each time, because a server may close an idle session.
-    async fn replace_copy(&self, statement: &str) -> Result<(), PostgresError> {
+    async fn drop_copy(&self) -> Result<Client, PostgresError> {
         let client = connect(&self.config).await?;
         if find(&client, &self.saved)
             .await?
@@ -115,7 +144,7 @@ impl SavedDatabase {
                 escape_identifier(&self.name)
             ))
             .await?;
-        Ok(client.batch_execute(statement).await?)
+        Ok(client)
     }
 }
 
