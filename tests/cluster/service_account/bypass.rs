@@ -141,6 +141,37 @@ async fn a_token_for_the_account_itself_is_refused_and_is_no_limit() {
 }
 
 #[tokio::test]
+async fn a_kubeconfig_in_a_pod_of_the_account_is_a_limit() {
+    let fixture = Fixture::new().await;
+    fixture.after_takeover(json!({})).await;
+    fixture.create_account("tenant");
+
+    for (account, expected) in [
+        ("tenant", &[][..]),
+        (ACCOUNT, &[LimitName::OtherIdentitiesNotFenced]),
+    ] {
+        let pod = json!({
+            "apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": format!("remote-{account}"), "namespace": fixture.lab.namespace},
+            "spec": {"serviceAccountName": account,
+                     "containers": [{"name": "app", "image": "app", "args": ["--kubeconfig=/etc/remote"]}]},
+        });
+        fixture
+            .lab
+            .plane
+            .kubectl(&["create", "--validate=false", "-f", "-"], &pod.to_string());
+
+        let (examination, is_proven) = examine(&fixture).await;
+        let limits: Vec<_> = examination
+            .findings
+            .limits()
+            .map(|(name, _)| name)
+            .collect();
+        assert!(is_proven && limits == expected, "{examination:#?}");
+    }
+}
+
+#[tokio::test]
 async fn a_token_for_another_account_outlives_the_grant_and_is_a_limit() {
     let fixture = Fixture::new().await;
     let (_, mut owner) = fixture.after_takeover(json!({})).await;

@@ -2,7 +2,7 @@
 //! changes to a fence that need no owner, such as a switch to Observe.
 
 use fencedlock_core::api::{
-    Contract, GuardMode, InFlight, Reacquire, Reason, Refuse, WritesPerEpoch,
+    Contract, GuardMode, InFlight, LimitName, Reacquire, Reason, Refuse, WritesPerEpoch,
 };
 use fencedlock_rules::findings::finding::{self, Finding, FindingReason, Findings};
 use fencedlock_store::{
@@ -146,7 +146,9 @@ impl AccountGuard {
                 report.findings.extend(preview);
                 Ok(report)
             }
-            (GuardMode::Enforce, Some(fence)) => self.audit_and_prove(guard, fence, report).await,
+            (GuardMode::Enforce, Some(fence)) => {
+                self.audit_and_prove(guard, fence, &pods, report).await
+            }
             (GuardMode::Enforce, None) => {
                 let message = "the guard refuses nothing until a pod of the ServiceAccount is activated: check \
                                that one holds the lock's Lease";
@@ -225,14 +227,31 @@ impl AccountGuard {
         &self,
         guard: InstalledParts,
         fence: AccountFence,
+        pods: &[Pod],
         mut report: Examination,
     ) -> Result<Examination, RoleError> {
         bypass::audit(self, &guard.account, true, &mut report.findings).await?;
+        self.add_kubeconfig_limit(pods, &mut report.findings);
+
         match self.prove(guard, fence, report.clone()).await {
             Err(RoleError::Failed(error)) => report
                 .interrupted(ExamineError::classify(error), KeepPartial::Always)
                 .map_err(|error| error.into_inner().into()),
             result => result,
+        }
+    }
+
+    /// A kubeconfig can log in as any user of any cluster, and the operator cannot read it.
+    fn add_kubeconfig_limit(&self, pods: &[Pod], findings: &mut Findings) {
+        let limit = LimitName::OtherIdentitiesNotFenced;
+        if let Some(container) = pods::container_with_kubeconfig(pods, &self.spec.containers)
+            && findings.limits().all(|(name, _)| name != limit)
+        {
+            let message = format!(
+                "container {container:?} has a kubeconfig, and only writes with its pod's token are fenced: remove \
+                 the kubeconfig, or accept the limit"
+            );
+            findings.push(Finding::limit_with_remedy(limit, message));
         }
     }
 

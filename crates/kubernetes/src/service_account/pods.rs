@@ -7,7 +7,7 @@ use fencedlock_core::epoch::{
 };
 use fencedlock_store::StoreError;
 use k8s_openapi::{
-    api::core::v1::Pod,
+    api::core::v1::{Container, Pod},
     jiff::{SignedDuration, Timestamp},
 };
 use kube::{Api, Client};
@@ -51,6 +51,37 @@ pub(super) fn images(pods: &[Pod]) -> Vec<String> {
     images.sort_unstable();
     images.dedup();
     images
+}
+
+/// The name of a container that is given a kubeconfig, among the named ones, or among all if none is named.
+pub(super) fn container_with_kubeconfig<'a>(
+    pods: &'a [Pod],
+    containers: &[String],
+) -> Option<&'a str> {
+    pods.iter()
+        .flat_map(|pod| &pod.spec)
+        .flat_map(|spec| &spec.containers)
+        .filter(|container| containers.is_empty() || containers.contains(&container.name))
+        .find(|container| has_kubeconfig(container))
+        .map(|container| container.name.as_str())
+}
+
+fn has_kubeconfig(container: &Container) -> bool {
+    let has_variable = container.env.iter().flatten().any(|variable| {
+        let has_value = variable.value.as_ref().is_some_and(|path| !path.is_empty());
+        variable.name == "KUBECONFIG" && (has_value || variable.value_from.is_some())
+    });
+
+    // An argument may be a shell's whole command line.
+    let arguments = container.command.iter().chain(&container.args).flatten();
+    let mut words = arguments.flat_map(|argument| argument.split_whitespace());
+    has_variable
+        || words.any(|word| match word.split_once('=') {
+            Some((name, path)) => {
+                matches!(name, "--kubeconfig" | "-kubeconfig" | "KUBECONFIG") && !path.is_empty()
+            }
+            None => matches!(word, "--kubeconfig" | "-kubeconfig"),
+        })
 }
 
 /// Whether the process that lost the lock can no longer write: its containers restarted, or its pod is gone.
@@ -102,6 +133,40 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_a_kubeconfig_of_the_controllers_container_counts() {
+        let variable = |name, value| json!({"env": [{"name": name, "value": value}]});
+        let from_secret =
+            json!({"name": "KUBECONFIG", "valueFrom": {"secretKeyRef": {"key": "path"}}});
+
+        for (mut container, expected) in [
+            (json!({"args": ["--kubeconfig=/etc/remote"]}), true),
+            (json!({"args": ["-kubeconfig", "/etc/remote"]}), true),
+            (
+                json!({"command": ["sh", "-c", "KUBECONFIG=/etc/remote run"]}),
+                true,
+            ),
+            (variable("KUBECONFIG", "/etc/remote"), true),
+            (json!({"env": [from_secret]}), true),
+            (json!({"args": ["--kubeconfig="]}), false),
+            (
+                json!({"args": ["--insecure-kubeconfig-exec", "--authentication-kubeconfig=/a"]}),
+                false,
+            ),
+            (variable("KUBECONFIG", ""), false),
+            (variable("OTHER", "/etc/remote"), false),
+        ] {
+            container["name"] = json!("manager");
+            let pods =
+                [serde_json::from_value(json!({"spec": {"containers": [container]}})).unwrap()];
+
+            let found = |names: &[String]| container_with_kubeconfig(&pods, names).is_some();
+            assert_eq!(found(&[]), expected, "{container}");
+            assert_eq!(found(&["manager".to_owned()]), expected, "{container}");
+            assert!(!found(&["other".to_owned()]), "{container}");
+        }
+    }
 
     #[test]
     fn only_a_recent_restart_of_the_controllers_container_counts() {

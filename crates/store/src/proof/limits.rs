@@ -27,7 +27,7 @@ pub const fn limit_detail(limit: LimitName) -> &'static str {
             "with refuse: FormerOwners, a former owner can write at every failover until the operator has recorded it, and without limit while no operator runs"
         }
         LimitName::OtherIdentitiesNotFenced => {
-            "the ServiceAccount may act as other users, which are not fenced"
+            "the controller may act as other users, which are not fenced"
         }
         LimitName::ExternalEffectsNotFenced => "the controller also acts outside the API server",
         LimitName::UnclaimedWritesPass => "a writer role can write without a claim",
