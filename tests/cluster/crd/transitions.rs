@@ -180,6 +180,7 @@ pub fn scenarios() -> Vec<Scenario> {
         type_is_immutable(),
         transactions_precede_removal_of_tables("postgres", managed()),
         transactions_precede_removal_of_tables("mysql", in_mysql()),
+        a_wildcard_precedes_removal_of_transactions(),
         account_name_is_immutable(),
     ]
 }
@@ -545,6 +546,34 @@ async fn tables_are_removed_only_after_transactions_were_added() {
     transactions_precede_removal_of_tables("mysql", in_mysql())
         .run()
         .await;
+}
+
+fn a_wildcard_precedes_removal_of_transactions() -> Scenario {
+    let order = &[rule(BOUNDARIES, "spec.postgres", "first add sharedTables")];
+    let change = |name: Option<&str>, transactions: Value| {
+        let tables = name.map(|name| json!([{"schema": "public", "name": name}]));
+        Write::Spec(
+            json!({"postgres": {"tables": null, "sharedTables": tables, "transactions": transactions}}),
+        )
+    };
+    let mut spec = managed();
+    spec["postgres"]["transactions"] = json!({});
+
+    Scenario::new(BOUNDARIES, spec)
+        .accepts(order, "no tables", change(None, json!({})))
+        .refuses(order, "both at once", change(Some("*"), Value::Null))
+        .accepts(order, "a named table", change(Some("report"), Value::Null))
+        .accepts(order, "adding the wildcard", change(Some("*"), json!({})))
+        .accepts(
+            order,
+            "removing transactions",
+            change(Some("*"), Value::Null),
+        )
+}
+
+#[tokio::test]
+async fn transactions_are_removed_only_after_a_wildcard_was_added() {
+    a_wildcard_precedes_removal_of_transactions().run().await;
 }
 
 #[tokio::test]

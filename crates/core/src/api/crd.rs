@@ -397,6 +397,16 @@ pub const RULES: &[Rule] = &[
                   of them",
     },
     transactions_precede_removal_of_tables("spec.postgres"),
+    // The operator adds a wildcard's triggers one by one, after it has changed the guard.
+    Rule {
+        plural: BOUNDARIES,
+        at: "spec.postgres",
+        rule: "has(self.transactions) || !has(oldSelf.transactions) || !has(self.sharedTables) || \
+               self.sharedTables.all(table, table.name != '*') || \
+               (has(oldSelf.sharedTables) && oldSelf.sharedTables.exists(table, table.name == '*'))",
+        message: "removing transactions would leave the tables of name: \"*\" unfenced until they have triggers: \
+                  first add sharedTables, and remove transactions once the boundary is proven",
+    },
     shortest_key_retention("spec.postgres"),
     except_needs_wildcard("spec.postgres.sharedTables.[]"),
     Rule {
