@@ -606,15 +606,10 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
     let [database, apply, _patch, status, enforce] = shell.steps();
 
     let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port));
-    if server
-        .sql("show variables like 'have_ssl'")
-        .ends_with("DISABLED")
-    {
-        shell.assert_fails(
-            &format!("unset MYSQL_SSL_MODE; {database}"),
-            "this server has no TLS",
-        );
-    }
+    shell.assert_fails(
+        &format!("unset MYSQL_SSL_MODE; {database}"),
+        "to an unverified server",
+    );
     shell.run(&database);
     shell.run(&format!(
         "kubectl delete secret job-fencedlock -n {namespace}"

@@ -5,7 +5,8 @@
 # usage: MYSQL_CLIENT='mysql --defaults-extra-file=admin.cnf' sh database.sh HOST:PORT [CA_FILE]
 #
 # MYSQL_CLIENT is the command that logs in to the primary as an administrator. HOST:PORT is that server, not a pooler, as the operator's
-# pods reach it. With CA_FILE the operator verifies the server's certificate. Otherwise it uses MYSQL_SSL_MODE, by default REQUIRED.
+# pods reach it. With CA_FILE the operator verifies the server's certificate. Otherwise set MYSQL_SSL_MODE to VERIFY_IDENTITY for a
+# public CA. With REQUIRED or DISABLED, whoever can pose as the server obtains the password.
 set -eu
 namespace=NAMESPACE secret=SECRET role=ROLE default_role=DEFAULT_ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
@@ -55,11 +56,9 @@ fi
 # The prefix satisfies password policies.
 [ -z "$set_password" ] || password=Aa1-$(random_password)
 if [ -n "$password" ]; then
-  if [ -n "$ca_file" ]; then mode=VERIFY_IDENTITY; else mode=${MYSQL_SSL_MODE:-REQUIRED}; fi
-  # MySQL 8.4 has no such variable, and always has TLS.
-  case $ca_file${MYSQL_SSL_MODE:-},$(sql --skip-column-names --execute "show variables like 'have_ssl'") in
-    ,*DISABLED | ,*NO) die "this server has no TLS, so nothing was changed: run again with MYSQL_SSL_MODE=DISABLED, or with MYSQL_SSL_MODE=REQUIRED if a proxy adds TLS" ;;
-  esac
+  if [ -n "$ca_file" ]; then mode=VERIFY_IDENTITY; else mode=${MYSQL_SSL_MODE:-}; fi
+  [ -n "$mode" ] ||
+    die "nothing was changed, because the operator would send its password to an unverified server: give CA_FILE, or set MYSQL_SSL_MODE=VERIFY_IDENTITY for a public CA. If you trust the network, set it to REQUIRED, or to DISABLED for a server without TLS"
   create_secret() {
     printf %s "mysql://$role:$password@$address?ssl-mode=$mode" |
       kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
