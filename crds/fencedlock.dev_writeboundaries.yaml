@@ -1153,8 +1153,9 @@ spec:
                 - message: "removing transactions would leave the tables of name: \"*\" unfenced until they have triggers: first add sharedTables, and remove transactions once the boundary is proven"
                   rule: >-
                     has(self.transactions) || !has(oldSelf.transactions) || !has(self.sharedTables)
-                    || self.sharedTables.all(table, table.name != '*') || (has(oldSelf.sharedTables)
-                    && oldSelf.sharedTables.exists(table, table.name == '*'))
+                    || self.sharedTables.all(table, table.name != '*' || (has(oldSelf.sharedTables)
+                    && oldSelf.sharedTables.exists(old, old.name == '*' && old.schema ==
+                    table.schema)))
                 - message: "keyRetention must be at least 1m: the owner of a key is refused once it has passed"
                   rule: "!has(self.keyRetention) || !self.keyRetention.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self.keyRetention) >= duration('1m')"
                 - message: each role in exemptMembersOf must also be in exemptRoles, with a reason

@@ -556,6 +556,7 @@ fn a_wildcard_precedes_removal_of_transactions() -> Scenario {
             json!({"postgres": {"tables": null, "sharedTables": tables, "transactions": transactions}}),
         )
     };
+    let other_schema = json!({"postgres": {"sharedTables": [{"schema": "other", "name": "*"}], "transactions": null}});
     let mut spec = managed();
     spec["postgres"]["transactions"] = json!({});
 
@@ -564,6 +565,7 @@ fn a_wildcard_precedes_removal_of_transactions() -> Scenario {
         .refuses(order, "both at once", change(Some("*"), Value::Null))
         .accepts(order, "a named table", change(Some("report"), Value::Null))
         .accepts(order, "adding the wildcard", change(Some("*"), json!({})))
+        .refuses(order, "another schema at once", Write::Spec(other_schema))
         .accepts(
             order,
             "removing transactions",

@@ -402,8 +402,8 @@ pub const RULES: &[Rule] = &[
         plural: BOUNDARIES,
         at: "spec.postgres",
         rule: "has(self.transactions) || !has(oldSelf.transactions) || !has(self.sharedTables) || \
-               self.sharedTables.all(table, table.name != '*') || \
-               (has(oldSelf.sharedTables) && oldSelf.sharedTables.exists(table, table.name == '*'))",
+               self.sharedTables.all(table, table.name != '*' || (has(oldSelf.sharedTables) && \
+               oldSelf.sharedTables.exists(old, old.name == '*' && old.schema == table.schema)))",
         message: "removing transactions would leave the tables of name: \"*\" unfenced until they have triggers: \
                   first add sharedTables, and remove transactions once the boundary is proven",
     },
