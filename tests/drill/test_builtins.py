@@ -128,10 +128,14 @@ def test_a_snapshot_of_postgres_keeps_the_settings_of_its_database(postgres_serv
     rig.environment["STORE_URL"] = postgres_server.url(database, role)
     seen = tmp_path / "settings"
     show = f'psql -XAt "$STORE_URL" -c "show transaction_isolation" -c "show search_path" -c "show lock_timeout" > {seen}'
+    options = {"reset": "@snapshot", "expire": "true", "check": "false"}
 
-    rig.drill(["sh", "-c", show], "--yes", reset="@snapshot", expire="true", check="false")
-
+    rig.drill(["sh", "-c", show], "--yes", **options)
     assert seen.read_text().splitlines() == ["repeatable read", """"a, 'b'", public""", "7s"]
+
+    with postgres_server.connect("postgres", "postgres") as admin:
+        admin.execute(f"alter database {database} set session_replication_role = replica")
+    assert "setting session_replication_role" in rig.drill(["true"], "--yes", **options)["inconclusive"]["output"]
 
 
 @pytest.mark.parametrize(("worker", "expected"), [("SessionLock", "Failed"), ("FencedSessionLock", "Passed")])

@@ -21,6 +21,10 @@ pub(super) enum PostgresError {
     Leftover(String),
     #[error("somebody has renamed the original database, so the drill dropped nothing")]
     Moved,
+    #[error(
+        "the copy cannot get the database's setting {0}: {1}. Remove that setting, or reset the data with a command"
+    )]
+    Setting(String, Box<Self>),
 }
 
 /// A database that is set aside.
@@ -112,7 +116,9 @@ impl SavedDatabase {
                 escape_identifier(&self.name),
                 escape_identifier(option)
             );
-            client.batch_execute(&statements).await?;
+            client.batch_execute(&statements).await.map_err(|error| {
+                PostgresError::Setting(option.to_owned(), Box::new(error.into()))
+            })?;
         }
         Ok(())
     }
