@@ -62,7 +62,7 @@ pub(super) const MYSQL: Dialect = Dialect {
     exempt_fields: ["exemptUsers", "user"],
     max_operator_name: 32,
     script: include_str!("database_mysql.sh"),
-    login: "your mysql command and its login options in MYSQL_CLIENT",
+    login: "your mysql command and its login options in MYSQL_CLIENT, and a CA file or MYSQL_SSL_MODE",
     trigger_notes: &[
         "roles.sql also creates the triggers of mode Observe. With a binary log, the operator can change them \
          only if log_bin_trust_function_creators is 1; otherwise apply the output of fencedlock guard print \

@@ -329,7 +329,7 @@ impl<'a> PlannedLock<'a> {
 
     pub(super) fn check_note(&self) -> String {
         format!(
-            "After database.sh, fencedlock check --filename manifests{} lists what is still wrong, and changes nothing.",
+            "Just before you apply the manifests, fencedlock check --filename manifests{} lists what is still wrong, and changes nothing.",
             self.is_kept_elsewhere()
                 .then_some(PREVIEW)
                 .map_or_default(|file| format!(" --filename {file}"))

@@ -271,7 +271,7 @@ fn side_effects(
     if !facts.is_long_running {
         notes.push(
             "A run that hangs keeps the lock, so that later runs wait: make sure that the Job has \
-             activeDeadlineSeconds. With the added flag --allow-no-epoch, an outage of the operator stops no run in \
+             activeDeadlineSeconds. The patch adds --allow-no-epoch, so an outage of the operator stops no run in \
              mode Observe."
                 .to_owned(),
         );

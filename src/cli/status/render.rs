@@ -525,7 +525,7 @@ fn last_claim(boundary: &WriteBoundary, now: Timestamp) -> Option<String> {
         Some(at) => format!(
             "{} ago, as of the last proof ({} repeats it)",
             age(at.0, now),
-            target::message("fencedlock drill")
+            target::message(&format!("fencedlock drill {}", boundary.spec.lock_ref.name))
         ),
         None => expected.as_ref().map(|_| "none recorded".to_owned())?,
     };

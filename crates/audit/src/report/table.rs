@@ -672,7 +672,7 @@ mod tests {
         assert!(
             text.contains(
                 "  fencedlock audit . --write-baseline known.json  # accept these findings\n  \
-                 fencedlock audit . --baseline known.json --fail-on warning  #"
+                 fencedlock audit . --baseline known.json  #"
             ),
             "{text}"
         );

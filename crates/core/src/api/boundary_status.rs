@@ -83,7 +83,7 @@ pub enum LimitName {
     InFlightNotFenced,
     /// Only recorded former owners are refused, so a takeover that the operator misses is not fenced.
     FailsOpen,
-    /// The ServiceAccount may act as other users, whose writes are not fenced.
+    /// The controller may act as other users, whose writes are not fenced.
     OtherIdentitiesNotFenced,
     /// The controller is known to act outside the API server, and the lock declares no boundary for that.
     ExternalEffectsNotFenced,

@@ -175,7 +175,7 @@ pub(super) fn untested(
     if let (_, count @ 1..) = later.count_untried() {
         items.push(item(
             &plural(count, "further message"),
-            "a second copy sent them, and no first copy did",
+            "sent by a second copy, and by no first copy",
         ));
     }
 
