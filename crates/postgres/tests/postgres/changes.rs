@@ -436,7 +436,10 @@ async fn the_catalogue_check_reports_a_restarted_server() {
 
 #[tokio::test]
 async fn an_audit_that_times_out_voids_nothing() {
-    let db = Db::new().await;
+    // After another test's change of a shared catalogue, PostgreSQL rebuilds its catalogue cache at the next login.
+    // That would wait for the lock below, and no timeout of the session applies yet.
+    let server = Server::start("locked-catalogue", &["autovacuum=off"]);
+    let db = Db::on(&server).await;
     let boundary = db.fenced(1, "a").await;
     db.admin
         .batch_execute("begin; lock table pg_subscription_rel")
