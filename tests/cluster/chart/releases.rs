@@ -7,7 +7,7 @@ use fencedlock_lab::{Lab, plane::ControlPlane};
 use fencedlock_test_servers::postgres::Db;
 use fencedlock_testkit::{
     eventually, repository,
-    tools::{CHART, helm, tool},
+    tools::{CHART, helm, minor, tool},
 };
 use serde_json::{Value, json};
 
@@ -59,7 +59,11 @@ async fn uninstall(
         assert_eq!(spec["activeDeadlineSeconds"], 120);
 
         let at = "2027-01-01T00:00:00Z";
-        let conditions = |types: [&str; 2]| types.map(|it| json!({"type": it, "status": "True"}));
+        // Since Kubernetes 1.31, an interim condition precedes the final one.
+        let conditions = |types: [&str; 2]| {
+            let types = types.into_iter().skip(usize::from(minor() < 31));
+            Value::from_iter(types.map(|it| json!({"type": it, "status": "True"})))
+        };
         let status = if pod(&spec["template"]["spec"]) {
             json!({"startTime": at, "completionTime": at, "conditions": conditions(["SuccessCriteriaMet", "Complete"])})
         } else {
