@@ -95,6 +95,35 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
     }
 }
 
+/// Each write that commits first makes the API server repeat the patch that moves the fence.
+#[tokio::test]
+async fn only_one_writer_races_against_the_canarys_fence() {
+    let objects = ObjectFixture::new().await;
+    let backend = objects.backend(spec("PodIdentity"), GuardMode::Enforce);
+    let owner = owner(7, "worker-a", Some(objects.uid("worker-a")));
+    backend.activate_now(&owner).await.unwrap();
+
+    let examined = backend.examine_now(&ExamineRequest::default()).await;
+    let answers = examined.unwrap().answers.unwrap();
+    assert_eq!(answers.of(Probe::RaceRefused), Some(&Outcome::Passed));
+
+    let operator = "system:serviceaccount:fencedlock:fencedlock";
+    let mut patches = objects.lab.plane.requests_of(operator);
+    patches.retain(|request| {
+        let pod = &request["user"]["extra"]["authentication.kubernetes.io/pod-uid"][0];
+        request["verb"] == "patch" && *pod == objects.pod_uid
+    });
+    let overlapping = patches.iter().map(|patch| {
+        let start = patch["requestReceivedTimestamp"].as_str();
+        let is_running = |other: &&Value| {
+            other["requestReceivedTimestamp"].as_str() <= start
+                && start < other["stageTimestamp"].as_str()
+        };
+        patches.iter().filter(is_running).count()
+    });
+    assert!(matches!(overlapping.max(), Some(1 | 2)), "{patches:#?}");
+}
+
 /// Activation is idempotent, and never lowers the fence.
 #[tokio::test]
 async fn an_activation_is_monotone_and_repeatable() {

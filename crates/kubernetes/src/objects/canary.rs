@@ -3,10 +3,7 @@
 //! with another they must be refused. No impersonation is needed.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
@@ -23,6 +20,7 @@ use fencedlock_store::{
         script::{Claim, Race, Via, WriteKind},
     },
 };
+use futures::FutureExt;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{
     Api, Client,
@@ -36,13 +34,11 @@ use super::{
     stamp::{CLAIM, ExemptUsers, ObjectFence, Stamp},
 };
 
-/// The number of concurrent writers that race against an activation.
-const WRITERS: usize = 4;
 /// The timeout for the policies to take effect on an API server.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between checks that the policies are in effect.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The maximum duration of a race in which no writer is refused.
+/// The maximum duration of a race in which the writer is not refused.
 const RACE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Whether the guard itself refused the request.
@@ -192,8 +188,8 @@ impl ObjectCanary {
     }
 
     /// Stamps the canary for an owner. Annotation claims need the proof's epoch; with pod identity, any
-    /// higher epoch works.
-    async fn stamp(&mut self, holder: &str, uid: &str) -> Result<(), StoreError> {
+    /// higher epoch works. Returns the canary as this write stored it.
+    async fn stamp(&mut self, holder: &str, uid: &str) -> Result<ConfigMap, StoreError> {
         self.epoch = match self.spec.claim {
             ClaimKind::Annotation => self.owner.0.max(1),
             ClaimKind::PodIdentity => self.epoch + 1,
@@ -214,7 +210,7 @@ impl ObjectCanary {
             &ExemptUsers::default(),
         );
 
-        if let Some(object) = self
+        let stored = if let Some(object) = self
             .api
             .get_opt(&self.name)
             .await
@@ -229,7 +225,6 @@ impl ObjectCanary {
             self.api
                 .patch(&self.name, &PatchParams::default(), &Patch::Merge(patch))
                 .await
-                .map_err(|error| canary_error(&error))?;
         } else {
             let mut object = stamp.patch(&kube::api::ObjectMeta::default());
             object["metadata"]["name"] = Value::from(self.name.as_str());
@@ -239,14 +234,12 @@ impl ObjectCanary {
             }
             let object: ConfigMap = serde_json::from_value(object)
                 .map_err(|error| StoreError::refused(error.to_string()))?;
-            self.api
-                .create(&PostParams::default(), &object)
-                .await
-                .map_err(|error| canary_error(&error))?;
-        }
+            self.api.create(&PostParams::default(), &object).await
+        };
+        let stored = stored.map_err(|error| canary_error(&error))?;
 
         self.stamped = Some((holder.to_owned(), uid.to_owned()));
-        Ok(())
+        Ok(stored)
     }
 
     /// Stamps the canary so that the next write counts as one by the author of `claim`. With pod identity the writer
@@ -278,7 +271,7 @@ impl ObjectCanary {
         if self.stamped.as_ref() == Some(&desired) {
             return Ok(());
         }
-        self.stamp(&desired.0, &desired.1).await
+        self.stamp(&desired.0, &desired.1).await.map(drop)
     }
 
     fn body(&self, claim: &Claim, marker: &str) -> Value {
@@ -323,7 +316,10 @@ impl ObjectCanary {
         }
     }
 
-    /// Races writers against a change of owner. The content must not change after the fence has moved.
+    /// Races a writer against a change of owner. The content must not change after the fence has moved.
+    ///
+    /// The API server repeats a patch whenever another write commits first, so several writers can keep the fence
+    /// from moving.
     async fn run_race(
         &mut self,
         old: &Claim,
@@ -333,52 +329,36 @@ impl ObjectCanary {
     ) -> Result<RaceResult, StoreError> {
         self.prepare(old).await?;
 
-        let mut writers = tokio::task::JoinSet::new();
         let deadline = Instant::now() + RACE_TIMEOUT;
-        let has_moved = Arc::new(AtomicBool::new(false));
-        // Each annotation claim is valid once, so claims must be sequential.
-        let count = if self.spec.claim == ClaimKind::Annotation {
-            1
-        } else {
-            WRITERS
-        };
-        for writer in 0..count {
-            writers.spawn(self.clone().write_until_refused(
-                old.clone(),
-                marker.to_owned(),
-                writer,
-                Arc::clone(&has_moved),
-                deadline,
-            ));
-        }
+        let has_moved = AtomicBool::new(false);
+        let writer = self.clone();
+        let response = writer.write_until_refused(old, marker, &has_moved, deadline);
 
-        // Wait for the first write: without it, there is no race.
-        let mut has_started = false;
-        while !has_started && Instant::now() < deadline {
-            has_started = self
-                .read_marker()
-                .await?
-                .is_some_and(|now| now.starts_with(marker));
-        }
-
-        self.move_fence(next.0, Some(next.1)).await?;
-        if self.spec.claim == ClaimKind::PodIdentity {
-            self.stamp(next.1, &format!("pod-of-{}", next.1)).await?;
-        }
-        let before = self.read_marker().await?;
-        has_moved.store(true, Ordering::SeqCst);
-
-        let mut answer = WriteResponse::Unclear("no writer finished".to_owned());
-        while let Some(ended) = writers.join_next().await {
-            // One accepted late write fails the probe, whichever writer ends last.
-            if !matches!(answer, WriteResponse::Accepted) {
-                answer = ended.unwrap_or_else(|error| WriteResponse::Unclear(error.to_string()));
+        let takeover = async {
+            // Wait for the first write: without it, there is no race.
+            let mut has_started = false;
+            while !has_started && Instant::now() < deadline {
+                has_started = self
+                    .read_marker()
+                    .await?
+                    .is_some_and(|now| now.starts_with(marker));
             }
-        }
+
+            let uid = match self.spec.claim {
+                ClaimKind::Annotation => String::new(),
+                ClaimKind::PodIdentity => format!("pod-of-{}", next.1),
+            };
+            self.owner = (next.0, Some(next.1.to_owned()));
+            // A separate read could already include a late write.
+            let before = marker_of(self.stamp(next.1, &uid).await?);
+            has_moved.store(true, Ordering::SeqCst);
+            Ok::<_, StoreError>((has_started, before))
+        };
+        let (mut answer, (has_started, before)) = tokio::try_join!(response.map(Ok), takeover)?;
 
         let after = self.read_marker().await?;
         let landed = before != after;
-        if !has_started && !landed {
+        if !has_started && !landed && !matches!(answer, WriteResponse::Unclear(_)) {
             answer =
                 WriteResponse::Unclear("no write was in flight when the fence moved".to_owned());
         }
@@ -389,14 +369,13 @@ impl ObjectCanary {
         })
     }
 
-    /// One writer of a race. Writes under the `old` claim until it is refused, a write is accepted although the fence
+    /// The writer of a race. Writes under the `old` claim until it is refused, a write is accepted although the fence
     /// `has_moved`, or the deadline passes.
     async fn write_until_refused(
-        self,
-        old: Claim,
-        marker: String,
-        writer: usize,
-        has_moved: Arc<AtomicBool>,
+        &self,
+        old: &Claim,
+        marker: &str,
+        has_moved: &AtomicBool,
         deadline: Instant,
     ) -> WriteResponse {
         for n in 0.. {
@@ -416,7 +395,7 @@ impl ObjectCanary {
             };
 
             let is_late = has_moved.load(Ordering::SeqCst);
-            match self.patch(&claim, &format!("{marker}-{writer}-{n}")).await {
+            match self.patch(&claim, &format!("{marker}-{n}")).await {
                 // This write began after the fence moved, which is conclusive.
                 WriteResponse::Accepted if is_late => return WriteResponse::Accepted,
                 WriteResponse::Accepted if Instant::now() < deadline => {}
@@ -434,19 +413,19 @@ impl ObjectCanary {
             .get_opt(&self.name)
             .await
             .map_err(|error| canary_error(&error))?;
-        Ok(object.and_then(|object| object.data?.get("marker").cloned()))
+        Ok(object.and_then(marker_of))
     }
 
     async fn move_fence(&mut self, epoch: u64, holder: Option<&str>) -> Result<(), StoreError> {
         self.owner = (epoch, holder.map(str::to_owned));
         if self.spec.claim == ClaimKind::Annotation {
-            return self.stamp(holder.unwrap_or_default(), "").await;
+            return self.stamp(holder.unwrap_or_default(), "").await.map(drop);
         }
         // With pod identity, stamping waits until the next writer is known. A fence without a holder applies
         // immediately.
         match holder {
             Some(_) => Ok(()),
-            None => self.stamp("", "").await,
+            None => self.stamp("", "").await.map(drop),
         }
     }
 
@@ -456,7 +435,7 @@ impl ObjectCanary {
         self.owner = (0, None);
         self.stamped = None;
         // An unstamped object is unguarded, so start with a fence that has no holder.
-        self.stamp("", "").await
+        self.stamp("", "").await.map(drop)
     }
 
     async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), StoreError> {
@@ -468,6 +447,10 @@ impl ObjectCanary {
         };
         self.try_write(write).await.map(drop)
     }
+}
+
+fn marker_of(canary: ConfigMap) -> Option<String> {
+    canary.data?.remove("marker")
 }
 
 fn classify_response(result: Result<(), kube::Error>) -> WriteResponse {
@@ -485,3 +468,90 @@ fn canary_error(error: &kube::Error) -> StoreError {
 }
 
 impl_canary!(ObjectCanary);
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use fencedlock_store::proof::run::evaluate_race;
+    use http::{Request, Response};
+    use kube::client::Body;
+
+    use super::*;
+
+    /// An API server with one object, which it fences as soon as a patch names the next owner.
+    #[derive(Default)]
+    struct Server {
+        data: Value,
+        is_fenced: bool,
+        /// The defect: a write that was admitted before the fence moved commits directly afterwards.
+        commits_late: bool,
+    }
+
+    impl Server {
+        fn respond(&mut self, body: &str) -> (u16, Value) {
+            let patch: Value = serde_json::from_str(body).unwrap_or_default();
+            if let Some(data) = patch.get("data") {
+                if self.is_fenced {
+                    return (403, json!({"code": 403, "message": "fencedlock: stale"}));
+                }
+                self.data = data.clone();
+            }
+            let object = json!({"metadata": {}, "data": self.data});
+
+            if body.contains("next-owner") {
+                self.is_fenced = true;
+                if self.commits_late {
+                    self.data = json!({"marker": "late"});
+                }
+            }
+            (200, object)
+        }
+
+        fn into_client(self) -> Client {
+            let server = Arc::new(Mutex::new(self));
+            let service = tower::service_fn(move |request: Request<Body>| {
+                let server = Arc::clone(&server);
+                async move {
+                    let body = request.into_body().collect_bytes().await.unwrap();
+                    let body = String::from_utf8_lossy(&body);
+                    let (code, object) = server.lock().unwrap().respond(&body);
+                    let object = Body::from(object.to_string().into_bytes());
+                    Response::builder().status(code).body(object)
+                }
+            });
+            Client::new(service, "n")
+        }
+    }
+
+    async fn race(claim: &str, server: Server) -> Outcome {
+        let identity = OperatorIdentity {
+            user: "system:serviceaccount:n:operator".to_owned(),
+            pod_name: None,
+            pod_uid: Some("uid".to_owned()),
+        };
+        let spec = serde_json::from_value(json!({"claim": claim, "targets": []})).unwrap();
+        let client = server.into_client();
+        let mut canary = ObjectCanary::new(&client, &identity, "n", "b", &spec).unwrap();
+
+        let raced = canary.run_race(&Claim::Absent, (2, "next-owner"), Race::HasBegun, "m");
+        evaluate_race(&raced.await.unwrap(), Race::HasBegun)
+    }
+
+    #[tokio::test]
+    async fn a_race_fails_only_if_a_write_commits_after_the_fence_has_moved() {
+        for claim in ["PodIdentity", "Annotation"] {
+            assert_eq!(race(claim, Server::default()).await, Outcome::Passed);
+
+            let defective = Server {
+                commits_late: true,
+                ..Server::default()
+            };
+            let outcome = race(claim, defective).await;
+            assert!(
+                matches!(outcome, Outcome::Failed(ProbeFailure::Accepted, _)),
+                "{claim}: {outcome:?}"
+            );
+        }
+    }
+}
