@@ -413,13 +413,11 @@ mod extended {
             )
         };
 
-        for (name, sample, expected) in [
-            ("generateName", "--sample=99", 1),
-            ("name", "--sample=1", 0),
-        ] {
+        let drill = |name: &str, sample: &str| -> Value {
             let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
                 .args([
                     "drill",
+                    "--output=json",
                     "--via=KUBECONFIG",
                     "--fixed-input",
                     sample,
@@ -435,12 +433,19 @@ mod extended {
                 .env("KUBECONFIG", &lab.plane.kubeconfig)
                 .output()
                 .unwrap();
-            assert_eq!(
-                output.status.code(),
-                Some(expected),
-                "{}",
-                String::from_utf8_lossy(&output.stdout)
-            );
+            serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+        };
+
+        for (name, sample, expected) in [
+            ("generateName", "--sample=99", "Failed"),
+            ("name", "--sample=1", "Passed"),
+        ] {
+            // Under TLS, the drill recognises a message only by its length, which a busy machine can change.
+            let report = (0..3)
+                .map(|_| drill(name, sample))
+                .find(|report| report["inconclusive"]["reason"] != "NoOverlap")
+                .expect("the copies overlap in one of three drills");
+            assert_eq!(report["outcome"], expected, "{report:#}");
         }
     }
 
