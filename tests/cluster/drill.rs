@@ -413,7 +413,7 @@ mod extended {
             )
         };
 
-        let drill = |name: &str, sample: &str| -> Value {
+        let drill = |name: &str, sample: &str| -> (Option<i32>, Value) {
             let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
                 .args([
                     "drill",
@@ -433,19 +433,21 @@ mod extended {
                 .env("KUBECONFIG", &lab.plane.kubeconfig)
                 .output()
                 .unwrap();
-            serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+            let report =
+                serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+            (output.status.code(), report)
         };
 
         for (name, sample, expected) in [
-            ("generateName", "--sample=99", "Failed"),
-            ("name", "--sample=1", "Passed"),
+            ("generateName", "--sample=99", 1),
+            ("name", "--sample=1", 0),
         ] {
             // Under TLS, the drill recognises a message only by its length, which a busy machine can change.
-            let report = (0..3)
+            let (code, report) = (0..3)
                 .map(|_| drill(name, sample))
-                .find(|report| report["inconclusive"]["reason"] != "NoOverlap")
+                .find(|(_, report)| report["inconclusive"]["reason"] != "NoOverlap")
                 .expect("the copies overlap in one of three drills");
-            assert_eq!(report["outcome"], expected, "{report:#}");
+            assert_eq!(code, Some(expected), "{report:#}");
         }
     }
 
