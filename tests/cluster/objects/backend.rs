@@ -2,6 +2,16 @@
 
 use super::*;
 
+/// The requests of this test's operator pod. Concurrent tests use the same ServiceAccount.
+fn requests_of_the_operator(objects: &ObjectFixture) -> Vec<Value> {
+    let account = "system:serviceaccount:fencedlock:fencedlock";
+    let mut requests = objects.lab.plane.requests_of(account);
+    requests.retain(|request| {
+        request["user"]["extra"]["authentication.kubernetes.io/pod-uid"][0] == objects.pod_uid
+    });
+    requests
+}
+
 /// Every required probe passes on the canary and the targets, for both kinds of claim.
 #[tokio::test]
 async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
@@ -68,19 +78,12 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
             [whole, vec![LimitName::CreateNotFenced]].concat(),
             "{claim}"
         );
-        // Concurrent tests create canaries too, so count only the requests of this test's operator pod.
-        let requests = objects
-            .lab
-            .plane
-            .requests_of("system:serviceaccount:fencedlock:fencedlock");
+        let requests = requests_of_the_operator(&objects);
         let count_of = |verb: &str| {
-            let pod = &objects.pod_uid;
             let matches = |event: &&Value| {
                 event["verb"] == verb
                     && event["objectRef"]["resource"] == "configmaps"
                     && event["objectRef"]["namespace"] == "fencedlock"
-                    && event["user"]["extra"]["authentication.kubernetes.io/pod-uid"][0]
-                        == pod.as_str()
                     && event["responseStatus"]["code"]
                         .as_u64()
                         .is_some_and(|code| code < 300)
@@ -107,12 +110,8 @@ async fn only_one_writer_races_against_the_canarys_fence() {
     let answers = examined.unwrap().answers.unwrap();
     assert_eq!(answers.of(Probe::RaceRefused), Some(&Outcome::Passed));
 
-    let operator = "system:serviceaccount:fencedlock:fencedlock";
-    let mut patches = objects.lab.plane.requests_of(operator);
-    patches.retain(|request| {
-        let pod = &request["user"]["extra"]["authentication.kubernetes.io/pod-uid"][0];
-        request["verb"] == "patch" && *pod == objects.pod_uid
-    });
+    let mut patches = requests_of_the_operator(&objects);
+    patches.retain(|request| request["verb"] == "patch");
     let overlapping = patches.iter().map(|patch| {
         let start = patch["requestReceivedTimestamp"].as_str();
         let is_running = |other: &&Value| {
