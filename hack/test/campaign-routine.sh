@@ -9,6 +9,6 @@ detects() { hack/test/detects.sh "$1" "$2" "${routine[@]}" "${@:3}"; }
 detects recover-after-restart e:hold-disturbed --locks e --operations restart-postgres --steps 1
 detects holder-renamed d:NotAPod --locks d --operations reset-connections --steps 1
 detects claims-expected-from-idle-job e:NoClaimSeen --locks e --operations idle-jobs --steps 1
-detects workers-bind-any-role d:BypassFound --locks d --operations toggle-neighbour --steps 1
+detects workers-impersonate d:LimitNotAccepted --locks d --operations toggle-neighbour --steps 1
 
 "${routine[@]}" --seed 1 --steps 100

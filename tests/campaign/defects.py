@@ -61,7 +61,7 @@ WORLD = {
     "recover-after-restart": "a script runs `fencedlock recover` after each restart of a database",
     "holder-renamed": "after a reset of its connection, the controller's Lease names a holder that is no pod",
     "claims-expected-from-idle-job": "the keyed lock's boundary expects a claim every minute",
-    "workers-bind-any-role": "the unrelated operator's role lets every ServiceAccount bind every ClusterRole",
+    "workers-impersonate": "every ServiceAccount gets the unrelated operator's role, and so may act as another account",
 }
 """What is wrong in the world."""
 

@@ -31,19 +31,20 @@ NEIGHBOUR_RULES = [
     {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": ["create", "update"]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["create", "delete", "list"]},
     {"apiGroups": [RBAC], "resources": ["rolebindings"], "verbs": ["create"]},
+    {"apiGroups": [RBAC], "resources": ["clusterroles"], "resourceNames": ["view"], "verbs": ["bind"]},
+    {"apiGroups": [""], "resources": ["serviceaccounts"], "verbs": ["impersonate"]},
 ]
-"""What operators that run workloads usually may do, besides binding one role."""
+"""What operators that run workloads for their tenants usually may do."""
 
 
 def neighbour_rbac(includes_workers: bool) -> list[Object]:
-    """The ClusterRole and binding of an operator that has nothing to do with any lock. With `includes_workers`, every account may bind every role."""
+    """The ClusterRole and binding of an operator that has nothing to do with any lock. With `includes_workers`, every account gets that role."""
     common = {"apiVersion": f"{RBAC}/v1", "metadata": {"name": NEIGHBOUR}}
     role = {"apiGroup": RBAC, "kind": "ClusterRole", "name": NEIGHBOUR}
     every_account = {"apiGroup": RBAC, "kind": "Group", "name": "system:serviceaccounts"}
     subject = every_account if includes_workers else {"kind": "ServiceAccount", "name": NEIGHBOUR, "namespace": NEIGHBOUR}
-    bind = {"apiGroups": [RBAC], "resources": ["clusterroles"], "resourceNames": [] if includes_workers else ["view"], "verbs": ["bind"]}
     binding = {**common, "kind": "ClusterRoleBinding", "roleRef": role, "subjects": [subject]}
-    return [{**common, "kind": "ClusterRole", "rules": [*NEIGHBOUR_RULES, bind]}, binding]
+    return [{**common, "kind": "ClusterRole", "rules": NEIGHBOUR_RULES}, binding]
 
 
 def await_verdicts(world: World, seconds: float, locks: Iterable[str] = ()) -> list[str]:
@@ -189,7 +190,7 @@ class Routine:
         if self._has_neighbour:
             self._world.kubectl("delete", "clusterrole,clusterrolebinding", NEIGHBOUR)
         else:
-            self._world.apply(*neighbour_rbac(includes_workers=self._world.defect == "workers-bind-any-role"))
+            self._world.apply(*neighbour_rbac(includes_workers=self._world.defect == "workers-impersonate"))
         self._has_neighbour = not self._has_neighbour
 
     def _idle_jobs(self) -> None:
