@@ -5,6 +5,8 @@ import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
 
+PAUSED = "the load has reached the rows"
+
 
 @dataclass(frozen=True)
 class Dump:
@@ -14,7 +16,7 @@ class Dump:
     rows: str
     """The text with which the rows of a guarded table begin. That table exists by then, without its triggers."""
     client: list[str]
-    """A command that runs its input, and continues after an error."""
+    """A command that runs its input, prints each result at once, and continues after an error."""
 
     def load(self, before_rows: Callable[[], None]) -> str:
         """Runs the script, with a pause for `before_rows`. Returns the errors."""
@@ -22,10 +24,11 @@ class Dump:
         assert mark, f"the dump lacks {self.rows!r}"
 
         with tempfile.TemporaryFile("w+") as errors:
-            with subprocess.Popen(self.client, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=errors, text=True) as client:
-                assert client.stdin
-                print(head, file=client.stdin, flush=True)
-                before_rows()
+            with subprocess.Popen(self.client, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True) as client:
+                assert client.stdin and client.stdout
+                print(head, f"select '{PAUSED}';", sep="\n", file=client.stdin, flush=True)
+                if any(PAUSED in line for line in client.stdout):
+                    before_rows()
                 client.communicate(mark + tail)
             errors.seek(0)
             return errors.read() or (f"the client ended with {client.returncode}" if client.returncode else "")

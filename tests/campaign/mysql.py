@@ -133,7 +133,7 @@ class MariaDb:
             schemas = sorted(name for name, in session.query("show schemas") if name in ("app", "checked", "fencedlock"))
         command = self.client("mariadb-dump", "--single-transaction", "--routines", "--hex-blob", "--databases", *schemas)
         script = subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
-        return Dump(script, "\nLOCK TABLES `writes` WRITE", self.client("mariadb", "--force"))
+        return Dump(script, "\nLOCK TABLES `writes` WRITE", self.client("mariadb", "--force", "--unbuffered"))
 
     def restore(self) -> None:
         """Brings back the copy."""
