@@ -614,12 +614,17 @@ def false_alarms(events: list[Event]) -> list[Finding]:
     """A lock reported a restore that did not happen. Where owners take the fence, a failover can lose a take that an operator has read."""
     alarms: dict[tuple[str, int], Event] = {}
     fell: set[tuple[str, int]] = set()
+    still_lower: set[str] = set()
     period, is_restoring = 0, False
     for event in events:
         if event["what"] in ("restored", "recovered"):
             period, is_restoring = period + 1, event["what"] == "restored"
+            fell |= {(lock, period) for lock in still_lower}
         elif event["what"] == "fence-fell" and event["lock"] in EXTERNAL:
             fell.add((event["lock"], period))
+            still_lower.add(event["lock"])
+        elif event["what"] == "fence-regained":
+            still_lower.discard(event["lock"])
         elif event["what"] == "status" and event.get("reason") == "StateRolledBack" and not is_restoring:
             alarms.setdefault((event["lock"], period), event)
     return [Finding("false-alarm", key[0], "the lock reported StateRolledBack, and nothing was restored", [event]) for key, event in alarms.items() if key not in fell]

@@ -43,6 +43,7 @@ class Observer:
         self._versions: list[tuple[str, float]] = []
         self._latest: dict[str, Object] = {}
         self._fences: dict[str, int] = {}
+        self._fell_from: dict[str, int] = {}
         self._open: set[str] = set()
         """Locks that lacked their last boundary, and were not enforced since: what is not declared is not fenced."""
         self._leases: dict[str, tuple[str | None, str | None]] = {}
@@ -109,10 +110,7 @@ class Observer:
 
     def _boundary(self, name: str, status: Object) -> None:
         self._record_version(name, status)
-        epoch = status.get("fence", {}).get("epoch", 0)
-        if epoch < self._fences.get(name, 0):
-            self._history.add("fence-fell", lock=name.partition("-")[2], boundary=name)
-        self._fences[name] = epoch
+        self._record_fence(name, status.get("fence", {}).get("epoch", 0))
         if (counter := status.get("guardCounter", 0)) != self._counters.get(name, 0):
             self._history.add("counter", boundary=name, before=self._counters.get(name, 0), value=counter)
             self._counters[name] = counter
@@ -120,6 +118,16 @@ class Observer:
         if self.writes.get(name) != told:
             self._history.add("boundary", boundary=name, **told)
             self.writes[name] = told
+
+    def _record_fence(self, name: str, epoch: int) -> None:
+        lock = name.partition("-")[2]
+        if epoch < self._fences.get(name, 0):
+            self._history.add("fence-fell", lock=lock, boundary=name)
+            self._fell_from.setdefault(name, self._fences[name])
+        elif name in self._fell_from and epoch >= self._fell_from[name]:
+            self._history.add("fence-regained", lock=lock, boundary=name)
+            del self._fell_from[name]
+        self._fences[name] = epoch
 
     def _event(self, name: str, event: Object) -> None:
         if not event or name in self._announced:

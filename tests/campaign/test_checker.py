@@ -135,7 +135,9 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(*TWO, restored, alarm, recovered), [])
         keyed_alarm, fell = alarm | {"lock": "e", "grant": None}, of("fence-fell", lock="e")
         self.assertEqual(self.found(keyed_alarm, fell), [])
-        self.assertEqual(self.found(fell, restored, recovered, keyed_alarm), ["false-alarm"])
+        regained = of("fence-regained", lock="e")
+        self.assertEqual(self.found(restored, fell, regained, recovered, keyed_alarm), ["false-alarm"])
+        self.assertEqual(self.found(restored, fell, recovered, keyed_alarm, regained), [])
 
     def test_a_rollback_event_needs_a_fault_that_can_lower_that_fence(self) -> None:
         self.assertEqual(self.found({"what": "step", "fault": "crash-postgres"}, of("announced", reason="FailoverRecovered")), ["false-alarm"])
