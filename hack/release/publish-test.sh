@@ -91,8 +91,10 @@ commit release
 expect 0 '' make version VERSION=$version
 is "what a repetition changes" "" "$(git status --porcelain)"
 expect 2 'nothing under' make version VERSION=98.0.0
+# The pages for contributors name the version in which a behaviour began, and must keep it.
 is "the old version in packages, examples and the manual" "" \
-  "$(git grep -nwF "$old_version" -- Cargo.toml README.md charts clients docs examples hack/demo ':!*go.mod' ':!*go.sum' ':!*package-lock.json' ':!docs/reference')"
+  "$(git grep -nwF "$old_version" -- Cargo.toml README.md charts clients docs examples hack/demo \
+    ':!*go.mod' ':!*go.sum' ':!*package-lock.json' ':!docs/reference' ':!docs/development')"
 is "the versions of our crates" "version = \"$version\"" "$(grep -A1 '^name = "fencedlock' Cargo.lock | grep ^version | sort -u)"
 is "the demo's manifests" "$(hack/demo/render.sh rights)" "$(cat hack/demo/rights.yaml)"
 expect 2 'tag v1.0.0 does not match' make publish TAG=v1.0.0
