@@ -136,6 +136,7 @@ class Rules(unittest.TestCase):
         keyed_alarm, fell = alarm | {"lock": "e", "grant": None}, of("fence-fell", lock="e")
         self.assertEqual(self.found(keyed_alarm, fell), [])
         regained = of("fence-regained", lock="e")
+        self.assertEqual(self.found(fell, regained, restored, recovered, keyed_alarm), ["false-alarm"])
         self.assertEqual(self.found(restored, fell, regained, recovered, keyed_alarm), ["false-alarm"])
         self.assertEqual(self.found(restored, fell, recovered, keyed_alarm, regained), [])
 
