@@ -24,7 +24,9 @@ pub async fn measure(results: &mut Results) {
     let mut server =
         Server::with_options(&["--sync-binlog=0", "--innodb-flush-log-at-trx-commit=0"]);
     server.sql(&each_table("create table TABLE like app.t;"));
-    let unguarded = resident_after_use(&mut server).await;
+    restart(&mut server);
+    let unguarded = resident_after_use(&server).await;
+
     for (kind, shared_with) in [("enforce", None), ("shared", Some(["web"]))] {
         let all = json!({"tables": null, "sharedTables": [{"schema": "app", "name": "*"}], "sharedWith": shared_with});
         let backend = server.backend(&boundary("Enforce", all));
@@ -34,7 +36,12 @@ pub async fn measure(results: &mut Results) {
         })
         .await;
         assert_eq!(server.triggers(), (3 * (sized(TABLES, 2) + 1)).to_string());
-        let guarded = resident_after_use(&mut server).await;
+
+        restart(&mut server);
+        // After a restart, the guard refuses the owner until the operator has admitted it again.
+        activate(&backend, 2).await;
+        let guarded = resident_after_use(&server).await;
+
         let goals = [("read", Goal::AtMost(GOAL_MIB)), ("written", Goal::None)];
         for (index, (access, goal)) in goals.into_iter().enumerate() {
             let name = format!("{}_{kind}_{access}_mib", flavor());
@@ -49,12 +56,15 @@ fn each_table(statement: &str) -> String {
         .collect()
 }
 
-/// Restarts the server. Returns its memory after each connection has read every table, and after each has also
-/// inserted, updated and deleted a row in every table.
-async fn resident_after_use(server: &mut Server) -> [f64; 2] {
+fn restart(server: &mut Server) {
     // The restart kills the server, which must not have to recover much.
     server.sql("set global innodb_max_dirty_pages_pct = 0; flush engine logs; flush tables");
     server.restart(&[]);
+}
+
+/// Returns the server's memory after each connection has read every table, and after each has also inserted, updated
+/// and deleted a row in every table.
+async fn resident_after_use(server: &Server) -> [f64; 2] {
     let mut sessions = Vec::new();
     for _ in 0..sized(CONNECTIONS, 2) {
         sessions.push(server.worker(2).await);
