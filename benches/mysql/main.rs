@@ -17,7 +17,11 @@ mod writes;
 
 use std::fs;
 
-use fencedlock_lab::bench::{holds, results::Results, size::selected_parts};
+use fencedlock_lab::bench::{
+    holds,
+    results::{Goal, Results},
+    size::selected_parts,
+};
 use fencedlock_test_servers::mysql::{Server, is_mariadb};
 
 // One thread leaves the other core to the server.
@@ -28,7 +32,7 @@ async fn main() {
         match part {
             "writes" => writes::measure(&mut results).await,
             "takes" => takes::measure(&mut results).await,
-            "holds" => holds::short_hold("mysql", flavor(), &mut results),
+            "holds" => holds::short_hold("mysql", flavor(), Goal::None, &mut results),
             "counts" => holds::counts(&mut results),
             _ => memory::measure(&mut results).await,
         }

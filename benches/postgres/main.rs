@@ -13,7 +13,11 @@
 mod latency;
 mod writes;
 
-use fencedlock_lab::bench::{holds, results::Results, size::selected_parts};
+use fencedlock_lab::bench::{
+    holds,
+    results::{Goal, Results},
+    size::selected_parts,
+};
 use fencedlock_test_servers::postgres::{Db, Server};
 
 // One thread leaves the other core to the server.
@@ -24,7 +28,7 @@ async fn main() {
     for part in selected_parts(&["writes", "holds", "latency"]) {
         match part {
             "writes" => writes::measure(&mut results).await,
-            "holds" => holds::short_hold("postgres", "pg", &mut results),
+            "holds" => holds::short_hold("postgres", "pg", Goal::AtMost(1.4), &mut results),
             _ => {
                 let server = Server::start("bench", &[]);
                 latency::measure(&Db::on(&server).await, &mut results).await;

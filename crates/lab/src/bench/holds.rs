@@ -42,8 +42,9 @@ fn run(part: &str) -> BTreeMap<String, (Vec<f64>, String)> {
         .collect()
 }
 
-/// Measures a short hold. `part` is `postgres` or `mysql`, and `server` is the start of the results' names.
-pub fn short_hold(part: &str, server: &str, results: &mut Results) {
+/// Measures a short hold. `part` is `postgres` or `mysql`, and `server` is the start of the results' names. `goal`
+/// is for its time relative to the hand-written fence's.
+pub fn short_hold(part: &str, server: &str, goal: Goal, results: &mut Results) {
     let figures = run(part);
     let [plain, hand_written, ours] = ["plain", "hand_written", "fencedlock"].map(|side| {
         let name = format!("{server}_short_hold_{side}_ms");
@@ -70,6 +71,9 @@ pub fn short_hold(part: &str, server: &str, results: &mut Results) {
         &plain,
         Goal::None,
     );
+
+    let name = format!("{server}_short_hold_over_hand_written");
+    results.add(&name, figures[&name].0[0], "ratio", goal);
 }
 
 /// Counts the statements of a short hold on MySQL, and the connections that each library opens.
