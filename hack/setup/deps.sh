@@ -55,7 +55,7 @@ missing_packages() {
   require libpq-dev 'clients\.(all|mysql)' test -e /usr/include/postgresql/libpq-fe.h
   require ruby-activerecord 'clients|test-publish' ruby -e 'require "active_record"'
   require ruby-pg clients ruby -e 'require "pg"'
-  for gem in railties mysql2 sqlite3 redis; do require "ruby-$gem" clients ruby -e "gem '$gem'"; done
+  for gem in railties mysql2 sqlite3 redis parallel; do require "ruby-$gem" clients ruby -e "gem '$gem'"; done
   require rubocop "$lint" has rubocop
   require chromium 'cluster\.(extended|newest)' has "${CHROMIUM:-chromium}"
   require chromium-driver 'cluster\.(extended|newest)' has "${CHROMEDRIVER:-chromedriver}"
