@@ -11,7 +11,7 @@ import servers
 import test_scenarios as shared
 from libraries import Libraries
 from servers import ROOT, MySql, Postgres, eventually
-from session import EMBEDDED_LANGUAGES, EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, PROTOCOL, REPORT, WORKER_OF, Run, Session, message
+from session import EMBEDDED_LANGUAGES, EVERY_SERVER, LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, PROTOCOL, REPORT, WORKER_OF, Run, Session, message, newer
 
 OFF = {"FENCEDLOCK_FENCING": "off"}
 # The database NAME has a guard for the lock test/NAME, which admits writes without a claim.
@@ -200,7 +200,15 @@ def test_each_hold_asks_about_its_own_lock(open_off: Open, run: Run, postgres: P
 
 
 @pytest.mark.parametrize("access", MYSQL_MAIN)
-@pytest.mark.parametrize("user", ["narrow", "visitor", "editor", "delegate"], ids=["in its own schema", "in another schema", "by column", "through a role"])
+@pytest.mark.parametrize(
+    "user",
+    [
+        pytest.param("narrow", id="in its own schema"),
+        pytest.param("visitor", id="in another schema"),
+        pytest.param("editor", id="by column", marks=newer("miss privileges on single columns")),
+        pytest.param("delegate", id="through a role", marks=newer("miss the privileges of a role")),
+    ],
+)
 @pytest.mark.on_mysql
 def test_a_user_who_writes_tables_whose_triggers_it_cannot_see_is_refused(open_off: Open, run: Run, user: str) -> None:
     assert message("off_refused", lock="test/enforced") in open_off(user).expect("error", "hold", "redis", "test/enforced", run.key)
