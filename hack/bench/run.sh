@@ -5,6 +5,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "${1:?name a benchmark}" = tiny ] || export GO_OPTIMISE=1
+# These would change the memory and CPU time of the Go peer and the API server. .ci/run sets the first.
+unset GOGC GOMEMLIMIT GOMAXPROCS
 # shellcheck source=hack/lib.sh
 . hack/lib.sh
 cargo=${CARGO:-cargo}
