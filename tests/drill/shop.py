@@ -54,6 +54,21 @@ def order() -> None:
     as_owner("mset", ORDERS, (orders := number(ORDERS) + 1), TOTAL, orders)
 
 
+def quick_order() -> None:
+    """One step, which does harm only between the read and the write of a recount."""
+    redis.call("eval", "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2]) return 1", 2, ORDERS, TOTAL)
+
+
+def quick_order_fenced() -> None:
+    order()
+
+
+def recount_with_a_token() -> None:
+    """Its write has a random word."""
+    token = "".join(random.choices("ghijklmnopqrstuvwxyz", k=6))
+    redis.call("eval", f"--{token}\nredis.call('set', KEYS[1], ARGV[1]) return 1", 1, TOTAL, number(ORDERS))
+
+
 def pay() -> None:
     if not number(PAYMENTS):
         redis.call("incr", PAYMENTS)

@@ -146,6 +146,12 @@ def test_a_job_is_stalled_against_another_that_takes_its_lock(job: str, expected
     assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("order")))) == expected
 
 
+@pytest.mark.parametrize(("job", "expected"), [("quick_order", "Failed"), ("quick_order_fenced", "Passed")])
+def test_a_successor_is_held_at_a_write_that_has_a_random_word(job: str, expected: str, shop: Shop) -> None:
+    options = {"reset": shop.redis("mset :orders 2 :total 2"), "check": None, "invariant": shop.equal(":total", ":orders")}
+    assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("recount_with_a_token")))) == expected
+
+
 @pytest.mark.parametrize(("job", "expected"), [("pay", "Failed"), ("pay_fenced", "Passed")])
 def test_a_daemon_needs_no_time_for_its_work(job: str, expected: str, shop: Shop) -> None:
     assert outcome(shop.drill([*shop.worker(job), "--serve"], timeout="3s", patience="3s")) == expected

@@ -91,6 +91,21 @@ def test_the_one_harmful_message_is_found_although_the_numbers_shift(rig: Rig) -
     assert outcome(rig.drill(["bash", "-c", script, "bash", *WORKER, "FindThenUpdate"])) == "Failed"
 
 
+@pytest.mark.parametrize(
+    ("worker", "token", "expected"),
+    [
+        ("SendsAToken", "constant", "Passed"),
+        ("SendsATokenUnfenced", "constant", "Failed"),
+        ("SendsATokenUnfenced", "longer after three runs", "MessagesUntried"),
+        ("SendsATokenUnfenced", "longer in each run", "MessagesUntried"),
+    ],
+)
+def test_no_other_message_stands_in_for_one_with_a_random_word(worker: str, token: str, expected: str, rig: Rig) -> None:
+    """The word hides the message, and its neighbours have moved. Only its length can still identify it."""
+    rig.environment["TOKEN"] = token
+    assert outcome(rig.drill(worker)) == expected
+
+
 @pytest.mark.parametrize(("worker", "expected"), [("FencedDaemon", "Passed"), ("Daemon", "Failed")])
 def test_a_worker_that_never_exits_is_watched_for_the_given_time(worker: str, expected: str, rig: Rig) -> None:
     assert outcome(rig.drill(worker, work="1s", point="2")) == expected

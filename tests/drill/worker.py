@@ -4,6 +4,7 @@ Each record says which epoch wrote it. The data is right if the newest epoch wro
 """
 
 import os
+import random
 import sys
 import time
 
@@ -175,6 +176,31 @@ class RecordsItsWorkSeparately(Document):
         if self.store.read(REPORT)[1] == 0:
             self.store.write(RUN, (0, self.store.read(RUN)[1] + 1))
             self.write_unfenced(REPORT)
+
+
+class SendsAToken(Document):
+    """Correct. After three runs, its heartbeats come earlier, and its last write has a random word. TOKEN says how long that is."""
+
+    condition = "tonumber(redis.call('get', KEYS[1]):match('%d+')) <= tonumber(ARGV[1])"
+
+    def run(self) -> None:
+        is_early_run = self.epoch < 4
+        lengths = {"constant": 6, "longer after three runs": 6 if is_early_run else 9, "longer in each run": 6 + self.epoch}
+        token = "".join(random.choices("ghijklmnopqrstuvwxyz", k=lengths[os.environ["TOKEN"]]))
+
+        for _ in range(0 if is_early_run else 2):
+            self.store.call("ping")
+        if not self.save():
+            return
+        if is_early_run:
+            self.store.call("ping")
+
+        script = f"if {self.condition} then redis.call('set', KEYS[1], ARGV[1] .. ' ' .. ARGV[1]) end"
+        self.store.call("eval", f"--{token}\n{script}", 1, RUN, f"{self.epoch:04}")
+
+
+class SendsATokenUnfenced(SendsAToken):
+    condition = "true"
 
 
 class Daemon(NoComparison):

@@ -111,6 +111,19 @@ impl Aim {
         })
     }
 
+    /// Aims at message `number` of `run` by its length alone.
+    pub(crate) fn by_length(run: &[Marks], number: usize) -> Option<Self> {
+        let mark = run.get(number - 1)?.length;
+        let occurrence = run[..number]
+            .iter()
+            .filter(|marks| marks.length == mark)
+            .count();
+        Some(Self::After {
+            landmark: Landmark { mark, occurrence },
+            distance: 0,
+        })
+    }
+
     /// The number of the message that it holds in a run.
     pub(crate) fn number_in(mut self, run: &[Marks]) -> Option<usize> {
         (1..)
@@ -141,9 +154,9 @@ impl Aim {
     }
 }
 
-/// For each message of the calibration, its landmark, if another run has confirmed one of its marks.
+/// For each message of the calibration, a landmark for each mark that another run has confirmed, the more specific one first.
 #[derive(Clone, Debug)]
-pub(crate) struct Landmarks(Vec<Option<Landmark>>);
+pub(crate) struct Landmarks(Vec<Vec<Landmark>>);
 
 impl Landmarks {
     pub(crate) fn new(run: &[Marks], other_run: &[Marks]) -> Self {
@@ -151,19 +164,23 @@ impl Landmarks {
         let mut counts = HashMap::<u64, usize>::new();
 
         let landmarks = run.iter().map(|marks| {
-            for mark in marks.both() {
-                *counts.entry(mark).or_default() += 1;
-            }
-            let mark = marks.both().find(|mark| confirmed.contains(mark))?;
-            Some(Landmark {
+            let landmark = |mark| Landmark {
                 mark,
-                occurrence: *counts.get(&mark)?,
-            })
+                occurrence: *counts
+                    .entry(mark)
+                    .and_modify(|count| *count += 1)
+                    .or_insert(1),
+            };
+            marks
+                .both()
+                .filter(|mark| confirmed.contains(mark))
+                .map(landmark)
+                .collect()
         });
         Self(landmarks.collect())
     }
 
-    /// The ways to find a message, the most reliable first: its two nearest landmarks, and its number.
+    /// The ways to find a message, the most reliable first: its three nearest landmarks, and its number.
     pub(crate) fn aims(&self, number: usize) -> Vec<Aim> {
         let earlier = self
             .0
@@ -173,24 +190,27 @@ impl Landmarks {
             .rev()
             .enumerate();
         earlier
-            .filter_map(|(distance, landmark)| {
-                Some(Aim::After {
-                    landmark: (*landmark)?,
-                    distance,
-                })
+            .flat_map(|(distance, landmarks)| {
+                landmarks
+                    .iter()
+                    .map(move |&landmark| Aim::After { landmark, distance })
             })
-            .take(2)
+            .take(3)
             .chain([Aim::Numbers([number].into())])
             .collect()
     }
 
-    pub(crate) fn fingerprint(&self, number: usize) -> Option<u16> {
-        Some((*self.0.get(number.checked_sub(1)?)?)?.fingerprint())
+    fn landmark(&self, number: usize) -> Option<Landmark> {
+        self.0.get(number.checked_sub(1)?)?.first().copied()
     }
 
-    /// The confirmed mark of a message.
+    pub(crate) fn fingerprint(&self, number: usize) -> Option<u16> {
+        Some(self.landmark(number)?.fingerprint())
+    }
+
+    /// The most specific confirmed mark of a message.
     pub(crate) fn mark(&self, number: usize) -> Option<u64> {
-        Some((*self.0.get(number.checked_sub(1)?)?)?.mark)
+        Some(self.landmark(number)?.mark)
     }
 
     /// The message with this fingerprint that is nearest to `number`.
@@ -241,6 +261,17 @@ mod tests {
         }
         assert_eq!(held(&landmarks, 3, "one|two|three"), Some("three"));
         assert_eq!(held(&landmarks, 8, "one|two"), None);
+    }
+
+    #[test]
+    fn a_message_with_a_random_word_is_found_by_its_length() {
+        let run = marks("save 1|ping|done 1234");
+        let landmarks = Landmarks::new(&run, &run);
+
+        assert_eq!(
+            held(&landmarks, 3, "ping|save 2|done qxzw"),
+            Some("done qxzw")
+        );
     }
 
     #[test]

@@ -6,6 +6,7 @@ mod address;
 mod forward;
 mod kubeconfig;
 mod landmark;
+mod likeness;
 mod route;
 pub(crate) mod sockets;
 mod traffic;
@@ -13,6 +14,7 @@ mod words;
 
 pub(crate) use forward::{HeldMessage, Relay};
 pub(crate) use landmark::{Aim, Landmarks};
+pub(crate) use likeness::Patterns;
 pub use route::{Route, RouteError};
 pub(crate) use traffic::{Message, Sent, Traffic, marks};
 pub(crate) use words::Vocabulary;

@@ -13,7 +13,7 @@ use crate::{
     data::{DataTest, Observation},
     inconclusive::{Inconclusive, Reason},
     relay::{
-        Aim, Landmarks, Message, Vocabulary, marks,
+        Aim, Landmarks, Message, Patterns, Vocabulary, marks,
         sockets::{self, Connections},
     },
 };
@@ -27,6 +27,7 @@ const QUIET_TESTS: usize = 2;
 pub(super) struct Calibration {
     pub(super) messages: Vec<Message>,
     pub(super) landmarks: Landmarks,
+    pub(super) patterns: Patterns,
     /// The messages that were seen to change the data.
     pub(super) writes: BTreeSet<usize>,
     pub(super) vocabulary: Vocabulary,
@@ -54,6 +55,12 @@ impl Calibration {
     pub(super) fn is_work(&self, message: &Message) -> bool {
         self.words_of_work_only
             .has_a_word_of(message.route, &message.preview)
+    }
+
+    /// Whether the worker sent this message before its predecessor on the connection had an answer.
+    pub(super) fn is_pipelined(&self, message: &Message) -> bool {
+        let previous = message.previous.map(|number| &self.messages[number - 1]);
+        previous.is_some_and(|previous| previous.answered_at.is_none_or(|at| at > message.sent_at))
     }
 
     pub(super) fn is_idle(&self, message: &Message) -> bool {
@@ -127,6 +134,7 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
     let mut calibration = Calibration {
         messages: measured.run.messages().to_vec(),
         landmarks: Landmarks::new(&marks(measured.run.messages()), &confirming),
+        patterns: Patterns::new(measured.run.messages(), first.run.messages()),
         writes,
         vocabulary: measured.run.traffic.vocabulary.clone(),
         other_runs: watched.iter().map(|run| run.messages().to_vec()).collect(),

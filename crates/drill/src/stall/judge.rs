@@ -196,6 +196,22 @@ pub(super) fn data(
     }
 }
 
+/// A message at which to hold the second copy.
+pub(super) struct Overlap {
+    /// The ways to find it. Each takes one run.
+    pub(super) aims: Vec<Aim>,
+    /// Whether a pass needs it.
+    pub(super) is_needed: bool,
+}
+
+impl Overlap {
+    /// It tries `aim` twice, because messages that arrive together in one run arrive apart in the next.
+    fn new(aim: Aim, fallback: Option<Aim>, is_needed: bool) -> Self {
+        let aims = [aim.clone(), aim].into_iter().chain(fallback).collect();
+        Self { aims, is_needed }
+    }
+}
+
 /// Where to hold the second copy, so that the first resumes between its read and its write. `trial` is the point's plain one.
 /// `None` if the point needs no overlap.
 ///
@@ -205,7 +221,7 @@ pub(super) fn overlaps(
     point: usize,
     calibration: &Calibration,
     plan: &Plan,
-) -> Option<Vec<Aim>> {
+) -> Option<Vec<Overlap>> {
     // Until then, the worker sends only what it also sends without work, and repeating that has done no harm.
     let first_work = (1..).zip(&calibration.messages).find(|(number, message)| {
         calibration.is_work(message) || calibration.writes.contains(number)
@@ -220,23 +236,30 @@ pub(super) fn overlaps(
 
     let second = marks(trial.second.messages());
     if plan.setup.successor.is_none() {
-        return Some(Vec::from_iter(Aim::counterpart(
+        let aim = Aim::counterpart(
             &marks(&trial.first.traffic.messages),
             trial.held,
             &marks(&calibration.messages),
             &second,
-        )));
+        );
+        return Some(Vec::from_iter(
+            aim.map(|aim| Overlap::new(aim, None, false)),
+        ));
     }
 
     let mut seen = HashSet::new();
     let distinct = (1..)
         .zip(&second)
         .filter(|(_, marks)| seen.insert(marks.key()));
-    Some(
-        distinct
-            .filter_map(|(number, _)| Aim::counterpart(&second, number, &second, &second))
-            .collect(),
-    )
+    let overlap = |(number, _): (usize, _)| {
+        // Only one run has sent these words, so one of them may be random.
+        Some(Overlap::new(
+            Aim::counterpart(&second, number, &second, &second)?,
+            Aim::by_length(&second, number),
+            trial.second.messages()[number - 1].looks_like_a_write(),
+        ))
+    };
+    Some(distinct.filter_map(overlap).collect())
 }
 
 fn last_failure(points: &Points) -> Option<usize> {
@@ -251,10 +274,11 @@ fn last_failure(points: &Points) -> Option<usize> {
 /// at the next point.
 pub(super) fn leading_failures(points: &Points) -> Option<PointReport> {
     let last = last_failure(points)?;
-    let is_leading = points
-        .range(..last)
-        .all(|(_, point)| point.data == Data::Damaged);
-    let (_, next) = points.range(last + 1..).next()?;
+    let mut reached = points.values().filter(|point| point.takeover.is_some());
+    let is_leading = reached
+        .clone()
+        .all(|point| point.point > last || point.data == Data::Damaged);
+    let next = reached.find(|point| point.point > last)?;
     let may_hold_the_lock = matches!(
         next.takeover,
         Some(Takeover::Complete | Takeover::Missing | Takeover::Waited)

@@ -145,16 +145,22 @@ fn untried_messages(
         );
         return Some(Inconclusive::new(Reason::MessagesUntried, message));
     }
-    if !matches!(plan.selection, Selection::All { .. }) {
+    if matches!(plan.selection, Selection::One { .. }) {
         return None;
     }
 
-    // A message that only one run has sent, or a daemon's poll, may never come again.
+    let is_complete = matches!(plan.selection, Selection::All { .. });
     let ranks = schedule::ranks(calibration);
     let is_expected = |point: usize| {
-        ranks[point - 1] <= Rank::First
-            && calibration.landmarks.mark(point).is_some()
-            && !calibration.is_idle(&calibration.messages[point - 1])
+        let message = &calibration.messages[point - 1];
+        // A message that only one run has sent, or a daemon's poll, may never come again.
+        let comes_again = (calibration.landmarks.mark(point).is_some()
+            || calibration.patterns.is_in_other_run(point))
+            && !calibration.is_idle(message);
+        let is_needed = ranks[point - 1] == Rank::ChangesData
+            || is_complete && ranks[point - 1] <= Rank::First && comes_again;
+        // A pipelined message may arrive as a part of its predecessor, and a stall there holds both.
+        is_needed && !calibration.is_pipelined(message)
     };
     let unreached = schedule
         .required
@@ -162,9 +168,15 @@ fn untried_messages(
         .filter(|point| is_expected(**point) && points[point].takeover.is_none())
         .count();
 
-    let count = unreached + evidence.untried_later_messages;
+    let later = if is_complete {
+        evidence.untried_later_messages
+    } else {
+        0
+    };
+    let count = unreached + later;
     let message = format!(
-        "no copy could be stalled at {} that only some runs send. Make --reset give each run the same work, or accept a sample with --sample",
+        "no copy could be stalled at {}, which later runs did not send in a form that the drill recognises. Make --reset give each run the same work. \
+         With --sample, only the messages that were seen to change the data are needed",
         plural(count, "message")
     );
     (count > 0).then(|| Inconclusive::new(Reason::MessagesUntried, message))

@@ -233,7 +233,7 @@ const fn limit_of(point: &PointReport) -> Option<&'static str> {
         (_, Data::Damaged) | (Some(Takeover::Complete | Takeover::NothingLeft), Data::Intact) => {
             None
         }
-        (None, _) => Some("the first copy sent fewer messages in that run"),
+        (None, _) => Some("the first copy was not seen to send that message again"),
         (Some(Takeover::Waited), _) => {
             Some("the store made the second copy wait for longer than --patience")
         }

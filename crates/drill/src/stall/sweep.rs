@@ -18,7 +18,7 @@ use super::{
     schedule::{self, LaterMessages, Schedule},
     stage::Stage,
     summary, timeline,
-    trial::{self, Scenario, Trial},
+    trial::{self, Scenario, Target, Trial},
 };
 use crate::{
     data::{DataResult, DataTest, Observation},
@@ -215,8 +215,8 @@ impl Sweep<'_, '_> {
             && (self.results.points.is_empty() || self.began.elapsed() < self.stage.plan.time_limit)
     }
 
-    fn aims(&self, point: usize) -> Vec<Aim> {
-        match self.stage.plan.selection {
+    fn target(&self, point: usize) -> Target {
+        let aims = match self.stage.plan.selection {
             Selection::One {
                 fingerprint: Some(fingerprint),
                 ..
@@ -224,22 +224,22 @@ impl Sweep<'_, '_> {
                 vec![Aim::Fingerprint(fingerprint)]
             }
             _ => self.calibration.landmarks.aims(point),
-        }
+        };
+        Target { point, aims }
     }
 
     async fn trial(
         &mut self,
-        aims: &[Aim],
+        target: &Target,
         scenario: &Scenario,
     ) -> Result<Option<Trial>, Inconclusive> {
-        Box::pin(trial::run(self.stage, self.calibration, aims, scenario)).await
+        Box::pin(trial::run(self.stage, self.calibration, target, scenario)).await
     }
 
     async fn try_point(&mut self, point: usize, overlaps: bool) -> Result<(), Inconclusive> {
-        let aims = self.aims(point);
-        let trial = self.trial(&aims, &Scenario::Takeover).await?;
-        self.complete_point(point, trial, overlaps.then_some(&aims))
-            .await
+        let target = self.target(point);
+        let trial = self.trial(&target, &Scenario::Takeover).await?;
+        self.complete_point(&target, trial, overlaps).await
     }
 
     /// Stalls at the messages that the calibration's run lacked. They get the numbers after its own.
@@ -251,35 +251,38 @@ impl Sweep<'_, '_> {
             && self.goes_on()
             && misses < MAX_MISSES
         {
-            let Some(trial) = self.trial(&[aim], &Scenario::Takeover).await? else {
-                misses += 1;
-                continue;
-            };
-
-            let key = trial.held_message().marks.key();
             let last = self
                 .results
                 .points
                 .last_key_value()
                 .map_or(0, |(point, _)| *point);
+            let mut target = Target {
+                point: last.max(self.calibration.messages.len()) + 1,
+                aims: vec![aim],
+            };
+            let Some(trial) = self.trial(&target, &Scenario::Takeover).await? else {
+                misses += 1;
+                continue;
+            };
+
+            let key = trial.held_message().marks.key();
             self.results.later.mark_tried(key);
             misses = 0;
 
-            let point = last.max(self.calibration.messages.len()) + 1;
-            self.complete_point(point, Some(trial), Some(&[Aim::Keys([key].into())]))
-                .await?;
+            target.aims = vec![Aim::Keys([key].into())];
+            self.complete_point(&target, Some(trial), true).await?;
         }
         Ok(())
     }
 
-    /// Judges a point's plain trial, lets the copies overlap there if it has `aims`, and reports the progress.
+    /// Judges a point's plain trial, lets the copies overlap there if `overlaps` is set, and reports the progress.
     async fn complete_point(
         &mut self,
-        point: usize,
+        target: &Target,
         trial: Option<Trial>,
-        aims: Option<&[Aim]>,
+        overlaps: bool,
     ) -> Result<(), Inconclusive> {
-        let plan = self.stage.plan;
+        let (plan, point) = (self.stage.plan, target.point);
         let mut result = PointReport {
             point,
             takeover: None,
@@ -307,8 +310,8 @@ impl Sweep<'_, '_> {
             }
             result.data = self.judge(point, trial, takeover, None).await?;
 
-            if let (Some(aims), Takeover::Complete, Data::Intact) = (aims, takeover, result.data) {
-                self.overlap(&mut result, trial, aims).await?;
+            if overlaps && takeover == Takeover::Complete && result.data == Data::Intact {
+                self.overlap(&mut result, trial, target).await?;
             }
         }
 
@@ -330,7 +333,7 @@ impl Sweep<'_, '_> {
         &mut self,
         result: &mut PointReport,
         plain: &Trial,
-        aims: &[Aim],
+        target: &Target,
     ) -> Result<(), Inconclusive> {
         let Some(seconds) = judge::overlaps(plain, result.point, self.calibration, self.stage.plan)
         else {
@@ -339,19 +342,10 @@ impl Sweep<'_, '_> {
         self.evidence.planned_overlaps += 1;
 
         for second in seconds {
-            let scenario = Scenario::Overlap(second);
-            let mut trial = self
-                .trial(aims, &scenario)
-                .await?
-                .filter(Trial::has_overlapped);
-            if trial.is_none() {
-                // Messages that arrive together in one run arrive apart in the next.
-                trial = self
-                    .trial(aims, &scenario)
-                    .await?
-                    .filter(Trial::has_overlapped);
-            }
-            let Some(trial) = trial else { continue };
+            let Some(trial) = self.overlapping_trial(target, second.aims).await? else {
+                self.evidence.has_missed_an_overlap |= second.is_needed;
+                continue;
+            };
 
             result.overlapped = true;
             if self
@@ -367,6 +361,21 @@ impl Sweep<'_, '_> {
         self.evidence.has_missed_an_overlap |=
             !result.overlapped && self.calibration.writes.contains(&result.point);
         Ok(())
+    }
+
+    /// Runs trials until one of the aims holds the second copy.
+    async fn overlapping_trial(
+        &mut self,
+        target: &Target,
+        aims: Vec<Aim>,
+    ) -> Result<Option<Trial>, Inconclusive> {
+        for aim in aims {
+            let trial = self.trial(target, &Scenario::Overlap(aim)).await?;
+            if trial.as_ref().is_some_and(Trial::has_overlapped) {
+                return Ok(trial);
+            }
+        }
+        Ok(None)
     }
 
     /// Judges the data of the trial that has just ended, with a further run if that is needed.
@@ -460,7 +469,9 @@ impl Sweep<'_, '_> {
         }
 
         (self.console.progress)(Progress::Comparing { point });
-        let control = self.trial(&self.aims(point), &Scenario::LockIsKept).await?;
+        let control = self
+            .trial(&self.target(point), &Scenario::LockIsKept)
+            .await?;
         let is_held = control.is_some_and(|trial| {
             judge::takeover(&trial, self.calibration, self.stage.plan, false) != Takeover::Complete
         });

@@ -16,6 +16,14 @@ use crate::{
 /// How long the second copy may wait in a control experiment.
 const SHORT_PATIENCE: Duration = Duration::from_millis(400);
 
+/// The message at which the first copy is suspended.
+pub(super) struct Target {
+    /// Its number in the calibration, or a higher one if only later runs send it.
+    pub(super) point: usize,
+    /// The ways to find it. Each takes one run.
+    pub(super) aims: Vec<Aim>,
+}
+
 /// What happens while the first copy is suspended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Scenario {
@@ -96,16 +104,16 @@ struct Ends {
     overlap: Option<(Instant, Option<Observation>)>,
 }
 
-/// Suspends the first copy at the first of the aims that it reaches, runs the second copy, and resumes the first.
+/// Suspends the first copy at the target, runs the second copy, and resumes the first.
 ///
-/// Returns `None` if the first copy reaches none.
+/// Returns `None` if none of the aims finds the target.
 pub(super) async fn run(
     stage: &mut Stage<'_>,
     calibration: &Calibration,
-    aims: &[Aim],
+    target: &Target,
     scenario: &Scenario,
 ) -> Result<Option<Trial>, Inconclusive> {
-    let Some((mut first, message)) = stall_first_copy(stage, aims).await? else {
+    let Some((mut first, message)) = stall_first_copy(stage, calibration, target).await? else {
         return Ok(None);
     };
     let held = message.number;
@@ -180,18 +188,28 @@ pub(super) async fn third_copy_does_the_work(
     Ok(stage.observe().await?.is_passed_check())
 }
 
-/// Runs the first copy until it is suspended.
+/// Runs the first copy until it is suspended at the target. If an aim hits another message, that run goes on to its end.
 async fn stall_first_copy<'a>(
     stage: &mut Stage<'a>,
-    aims: &[Aim],
+    calibration: &Calibration,
+    target: &Target,
 ) -> Result<Option<(WorkerCopy<'a>, HeldMessage)>, Inconclusive> {
-    for aim in aims {
+    for aim in &target.aims {
         stage.reset().await?;
         let mut copy = stage
             .start_copy(Job::Worker, aim.clone(), stage.until_done())
             .await?;
-        if let Some(message) = copy.next_held().await? {
-            return Ok(Some((copy, message)));
+
+        while let Some(message) = copy.next_held().await? {
+            let is_target = calibration.patterns.ends_at(
+                target.point,
+                &copy.relay.traffic().messages[..message.number],
+            );
+            if is_target {
+                return Ok(Some((copy, message)));
+            }
+            message.deliver();
+            copy.resume();
         }
         stage.stop(copy).await?;
 
