@@ -332,6 +332,60 @@ async fn a_restart_ends_a_token_and_only_interrupts_a_lease() {
     assert_eq!(lease.write(&claim).await, "ok");
 }
 
+/// A write that the guard has not admitted waits for advisory lock 1 before the guard chooses its error.
+const PAUSE_BEFORE_THE_ERROR: (&str, &str) = (
+    "-- The fence may have gone back",
+    "perform pg_advisory_xact_lock(1); --",
+);
+
+/// Returns the results of the owner's write that overlaps its readmission, of its next one, and of a former owner's.
+async fn write_during_a_readmission(name: &str, defects: Defects) -> [String; 3] {
+    let server = Server::start(name, &[]);
+    let lock = Lock::installed(&server, Kind::Lease, defects).await;
+    let (former, claim) = (lock.take(1).await, lock.take(2).await);
+    server.command("crash");
+
+    let blocker = lock.world.db.session("postgres").await;
+    text(&blocker, "select pg_advisory_lock(1)").await;
+    let readmit = async {
+        let is_waiting =
+            "select count(*) > 0 from pg_locks where locktype = 'advisory' and not granted";
+        until(&blocker, is_waiting, "t").await;
+        assert_eq!(
+            activate(&lock.world.boundary(), 2).await,
+            Ok(Activation::Activated)
+        );
+        text(&blocker, "select pg_advisory_unlock(1)").await;
+    };
+
+    let (overlapping, ()) = tokio::join!(lock.write(&claim), readmit);
+    [
+        overlapping,
+        lock.write(&claim).await,
+        lock.write(&former).await,
+    ]
+}
+
+#[tokio::test]
+async fn a_write_that_overlaps_the_readmission_of_its_owner_may_be_repeated() {
+    let results = write_during_a_readmission("readmission", &[PAUSE_BEFORE_THE_ERROR]).await;
+    assert_eq!(results, ["40001", "ok", "FL002"]);
+}
+
+#[tokio::test]
+async fn a_second_reading_of_the_incarnation_tells_the_owner_that_it_lost_the_lock() {
+    const READS_TWICE: Defects = &[
+        PAUSE_BEFORE_THE_ERROR,
+        (
+            "and is_same_incarnation is not",
+            "and (@is_same_incarnation@) is not",
+        ),
+    ];
+
+    let results = write_during_a_readmission("two-readings", READS_TWICE).await;
+    assert_eq!(results, ["FL002", "ok", "FL002"]);
+}
+
 /// A connection outlasts the load of a dump, so an activation that has stalled could admit a former owner.
 #[tokio::test]
 async fn an_activation_moves_no_fence_in_an_incarnation_that_began_meanwhile() {
