@@ -252,8 +252,8 @@ def mysql(directory: Path, is_durable: bool = False) -> Iterator[MySql]:
 
 
 @contextmanager
-def redis_server(directory: Path) -> Iterator[int]:
+def redis_server(directory: Path, *options: object) -> Iterator[int]:
     port = free_port()
-    with process("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", directory, stdout=subprocess.DEVNULL) as child:
+    with process("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", directory, *options, stdout=subprocess.DEVNULL) as child:
         wait_for_port(port, child)
         yield port

@@ -38,6 +38,14 @@ def redis(directory: Path) -> Iterator[str]:
 
 
 @pytest.fixture(scope="session")
+def redis_with_tls(directory: Path) -> Iterator[str]:
+    key, certificate, port = directory / "redis.key", directory / "redis.crt", servers.free_port()
+    servers.run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-keyout", key, "-out", certificate)
+    with servers.redis_server(directory, "--tls-port", port, "--tls-key-file", key, "--tls-cert-file", certificate, "--tls-auth-clients", "no"):
+        yield f"rediss://127.0.0.1:{port}"
+
+
+@pytest.fixture(scope="session")
 def http() -> Iterator[str]:
     with RecordService().running() as service:
         yield service.url

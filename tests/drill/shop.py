@@ -63,10 +63,14 @@ def quick_order_fenced() -> None:
     order()
 
 
-def recount_with_a_token() -> None:
+def recount_with_a_token(length: int = 6) -> None:
     """Its write has a random word."""
-    token = "".join(random.choices("ghijklmnopqrstuvwxyz", k=6))
+    token = "".join(random.choices("ghijklmnopqrstuvwxyz", k=length))
     redis.call("eval", f"--{token}\nredis.call('set', KEYS[1], ARGV[1]) return 1", 1, TOTAL, number(ORDERS))
+
+
+def recount_with_a_growing_token() -> None:
+    recount_with_a_token(6 + int(redis.call("incr", EPOCH)))
 
 
 def pay() -> None:

@@ -11,11 +11,18 @@ Record = tuple[int, int]
 
 
 class Connection:
-    """A plain TCP connection to the host and port of a URL."""
+    """A TCP connection to the host and port of a URL. For `rediss`, it uses TLS, and accepts any certificate."""
 
     def __init__(self, url: str) -> None:
         address = urlsplit(url)
-        self.stream = socket.create_connection((address.hostname, address.port)).makefile("rwb")
+        connection = socket.create_connection((address.hostname, address.port))
+        if address.scheme == "rediss":
+            import ssl
+
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            connection = context.wrap_socket(connection)
+        self.stream = connection.makefile("rwb")
 
     def send(self, text: str) -> str:
         """Returns the first line of the answer."""
@@ -144,4 +151,4 @@ class MongoDb:
 
 
 def connect(url: str, **options: bool) -> Any:  # noqa: ANN401
-    return {"redis": Redis, "http": Http, "postgresql": Postgres, "mysql": MySql, "mongodb": MongoDb}[urlsplit(url).scheme](url, **options)
+    return {"redis": Redis, "rediss": Redis, "http": Http, "postgresql": Postgres, "mysql": MySql, "mongodb": MongoDb}[urlsplit(url).scheme](url, **options)

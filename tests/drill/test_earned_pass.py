@@ -146,10 +146,17 @@ def test_a_job_is_stalled_against_another_that_takes_its_lock(job: str, expected
     assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("order")))) == expected
 
 
-@pytest.mark.parametrize(("job", "expected"), [("quick_order", "Failed"), ("quick_order_fenced", "Passed")])
-def test_a_successor_is_held_at_a_write_that_has_a_random_word(job: str, expected: str, shop: Shop) -> None:
+@pytest.mark.parametrize(
+    ("job", "successor", "expected"),
+    [
+        ("quick_order", "recount_with_a_token", "Failed"),
+        ("quick_order_fenced", "recount_with_a_token", "Passed"),
+        ("quick_order", "recount_with_a_growing_token", "NoOverlap"),
+    ],
+)
+def test_a_successor_is_held_at_a_write_that_has_a_random_word(job: str, successor: str, expected: str, shop: Shop) -> None:
     options = {"reset": shop.redis("mset :orders 2 :total 2"), "check": None, "invariant": shop.equal(":total", ":orders")}
-    assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("recount_with_a_token")))) == expected
+    assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker(successor)))) == expected
 
 
 @pytest.mark.parametrize(("job", "expected"), [("pay", "Failed"), ("pay_fenced", "Passed")])

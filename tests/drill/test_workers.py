@@ -8,15 +8,15 @@ import pytest
 import stores
 from rig import WORKER, Rig, outcome
 
-ANY_STORE = ["redis", "http", "mysql", "postgres", "mongodb"]
+ANY_STORE = ["redis", "redis_with_tls", "http", "mysql", "postgres", "mongodb"]
 WITH_TRANSACTIONS = ["mysql", "postgres", "mongodb"]
 
 CORRECT = {"Document": ANY_STORE, "Transaction": WITH_TRANSACTIONS, "EndedTransaction": ["mysql", "postgres"]}
 # The eleven kinds of defects. The first store of each is tested in every run.
 TWINS = {
-    "NoComparison": ["postgres", "redis", "http", "mysql", "mongodb"],
+    "NoComparison": ["postgres", "redis", "redis_with_tls", "http", "mysql", "mongodb"],
     "EpochNotStored": ANY_STORE,
-    "FindThenUpdate": ["http", "redis", "mysql", "postgres", "mongodb"],
+    "FindThenUpdate": ["http", "redis", "redis_with_tls", "mysql", "postgres", "mongodb"],
     "Middleware": ANY_STORE,
     "FenceOnlyRead": ["mysql", "postgres"],
     "SessionNotPassed": WITH_TRANSACTIONS,
@@ -59,7 +59,9 @@ def test_a_correct_worker_passes_at_every_point(worker: str, store: str, rig_on:
         report = rig.drill(worker, patience="3s")
 
     assert outcome(report) == "Passed"
-    assert [point["point"] for point in report["points"]] == list(range(1, report["messages"] + 1))
+    # Under TLS, a message whose epoch has gained a digit looks like a further one.
+    points = report["points"][: report["messages"]] if store == "redis_with_tls" else report["points"]
+    assert [point["point"] for point in points] == list(range(1, report["messages"] + 1))
     takeovers = {point.get("takeover") for point in report["points"]}
     assert ("Waited" in takeovers) == (worker == "Transaction" and store != "mongodb")
 
@@ -106,6 +108,22 @@ def test_no_other_message_stands_in_for_one_with_a_random_word(worker: str, toke
     assert outcome(rig.drill(worker)) == expected
 
 
+def test_a_sample_needs_the_writes_that_it_knows(rig: Rig) -> None:
+    """The calibration sees the write change the data. After that, it has another word and another length in each run."""
+    assert outcome(rig.drill("HidesItsWriteLater", sample="2")) == "MessagesUntried"
+
+
+@pytest.mark.parametrize(
+    ("worker", "expected", "is_found"), [("Grows", "Passed", True), ("GrowsUnfenced", "Failed", True), ("GrowsBehindAReadUnfenced", "Failed", False)]
+)
+def test_no_other_message_stands_in_for_an_encrypted_one(worker: str, expected: str, is_found: bool, rig_on: Callable[[str], Rig]) -> None:
+    """If the calibration's last message is not found again, the drill tries its new form as a further point."""
+    report = rig_on("redis_with_tls").drill(worker)
+
+    assert outcome(report) == expected
+    assert any(point["point"] == report["messages"] and "takeover" in point for point in report["points"]) == is_found
+
+
 @pytest.mark.parametrize(("worker", "expected"), [("FencedDaemon", "Passed"), ("Daemon", "Failed")])
 def test_a_worker_that_never_exits_is_watched_for_the_given_time(worker: str, expected: str, rig: Rig) -> None:
     assert outcome(rig.drill(worker, work="1s", point="2")) == expected
@@ -119,7 +137,7 @@ def test_a_snapshot_that_only_reads_its_fence_fails(worker: str, expected: str, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("worker", "store"), [("Transaction", "mysql"), *(("Document", store) for store in ["redis", "http", "postgres", "mongodb"])])
+@pytest.mark.parametrize(("worker", "store"), [("Transaction", "mysql"), *(("Document", store) for store in ["redis", "redis_with_tls", "http", "postgres", "mongodb"])])
 def test_a_correct_worker_passes_20_times_with_default_settings(worker: str, store: str, rig_on: Callable[[str], Rig]) -> None:
     rig = rig_on(store)
     with other_traffic(rig):

@@ -203,6 +203,49 @@ class SendsATokenUnfenced(SendsAToken):
     condition = "true"
 
 
+class HidesItsWriteLater(Document):
+    """After four runs, its unfenced write has a random word, and grows. It also follows heartbeats then."""
+
+    def save(self) -> bool:
+        if self.store.read(REPORT)[0] > self.epoch:
+            return False
+
+        is_late_run = self.epoch > 4
+        for _ in range(8 if is_late_run else 0):
+            self.store.call("ping")
+
+        token = "".join(random.choices("ghijklmnopqrstuvwxyz", k=self.epoch if is_late_run else 0))
+        self.store.call("eval", f"--{token}\nredis.call('set', KEYS[1], ARGV[1])", 1, REPORT, f"{self.epoch} {self.epoch}")
+        return True
+
+
+class Grows(Document):
+    """Correct. After four runs, its last write is two bytes longer, as if its numbers had gained a digit."""
+
+    condition = SendsAToken.condition
+    asks_again = False
+
+    def run(self) -> None:
+        is_late_run = self.epoch > 4
+        if not self.save():
+            return
+        if self.asks_again and is_late_run and self.store.read(REPORT)[0] > self.epoch:
+            return
+
+        script = f"if {self.condition} then redis.call('set', KEYS[1], ARGV[1] .. ' ' .. ARGV[1]) end"
+        self.store.call("eval", script + ("  " if is_late_run else ""), 1, RUN, f"{self.epoch:04}")
+
+
+class GrowsUnfenced(Grows):
+    condition = "true"
+
+
+class GrowsBehindAReadUnfenced(GrowsUnfenced):
+    """After four runs, a read takes the place of the write. A stall at the read does no harm."""
+
+    asks_again = True
+
+
 class Daemon(NoComparison):
     """Never exits."""
 

@@ -5,15 +5,20 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::words::{hash, words};
+use super::{
+    tls::record_length,
+    words::{hash, words},
+};
 
-/// Two hashes of a message and its route, which stay the same from run to run for most messages.
+/// Hashes of a message and its route, which stay the same from run to run for most messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Marks {
     /// The hash of its words, without numbers and identifiers. `None` if it has no words.
     words: Option<u64>,
     /// The hash of its length, which is all that is visible under TLS.
     length: u64,
+    /// The hash of the length of its first TLS record. The others arrive with it only in some runs.
+    record: Option<u64>,
 }
 
 impl Marks {
@@ -23,10 +28,13 @@ impl Marks {
         Self {
             words: (!words.is_empty()).then(|| hash(route, &words)),
             length: hash(route, &length.to_le_bytes()),
+            // It has fewer bytes than a length, so that the two hashes differ.
+            record: record_length(first_bytes)
+                .map(|length| hash(route, &length.to_le_bytes()[..2])),
         }
     }
 
-    /// The more specific hash.
+    /// The most specific hash.
     pub(crate) fn key(self) -> u64 {
         self.words.unwrap_or(self.length)
     }
@@ -44,9 +52,11 @@ impl Marks {
         .fingerprint()
     }
 
-    /// Both hashes, the more specific one first.
-    fn both(self) -> impl Iterator<Item = u64> {
-        self.words.into_iter().chain([self.length])
+    /// All hashes, the most specific one first.
+    fn all(self) -> impl Iterator<Item = u64> {
+        [self.words, Some(self.length), self.record]
+            .into_iter()
+            .flatten()
     }
 }
 
@@ -95,12 +105,12 @@ impl Aim {
         let count = |marks: &[Marks], mark| {
             marks
                 .iter()
-                .filter(|marks| marks.both().any(|own| own == mark))
+                .filter(|marks| marks.all().any(|own| own == mark))
                 .count()
         };
         let mark = run
             .get(number - 1)?
-            .both()
+            .all()
             .find(|mark| count(successor, *mark) > 0)?;
 
         let later = count(whole, mark).saturating_sub(count(&run[..number], mark));
@@ -111,12 +121,12 @@ impl Aim {
         })
     }
 
-    /// Aims at message `number` of `run` by its length alone.
+    /// Aims at message `number` of `run` by its least specific mark, which is a length.
     pub(crate) fn by_length(run: &[Marks], number: usize) -> Option<Self> {
-        let mark = run.get(number - 1)?.length;
+        let mark = run.get(number - 1)?.all().last()?;
         let occurrence = run[..number]
             .iter()
-            .filter(|marks| marks.length == mark)
+            .filter(|marks| marks.all().last() == Some(mark))
             .count();
         Some(Self::After {
             landmark: Landmark { mark, occurrence },
@@ -135,7 +145,7 @@ impl Aim {
     /// Whether to hold this message. Call it for each message in order.
     pub(super) fn hits(&mut self, number: usize, marks: Marks) -> bool {
         if let Self::After { landmark, distance } = self
-            && marks.both().any(|mark| mark == landmark.mark)
+            && marks.all().any(|mark| mark == landmark.mark)
         {
             landmark.occurrence -= 1;
             if landmark.occurrence == 0 {
@@ -154,13 +164,13 @@ impl Aim {
     }
 }
 
-/// For each message of the calibration, a landmark for each mark that another run has confirmed, the more specific one first.
+/// For each message of the calibration, a landmark for each mark that another run has confirmed, the most specific one first.
 #[derive(Clone, Debug)]
 pub(crate) struct Landmarks(Vec<Vec<Landmark>>);
 
 impl Landmarks {
     pub(crate) fn new(run: &[Marks], other_run: &[Marks]) -> Self {
-        let confirmed: HashSet<u64> = other_run.iter().flat_map(|marks| marks.both()).collect();
+        let confirmed: HashSet<u64> = other_run.iter().flat_map(|marks| marks.all()).collect();
         let mut counts = HashMap::<u64, usize>::new();
 
         let landmarks = run.iter().map(|marks| {
@@ -172,7 +182,7 @@ impl Landmarks {
                     .or_insert(1),
             };
             marks
-                .both()
+                .all()
                 .filter(|mark| confirmed.contains(mark))
                 .map(landmark)
                 .collect()
@@ -180,7 +190,7 @@ impl Landmarks {
         Self(landmarks.collect())
     }
 
-    /// The ways to find a message, the most reliable first: its three nearest landmarks, and its number.
+    /// The ways to find a message, the most reliable first: its four nearest landmarks, and its number.
     pub(crate) fn aims(&self, number: usize) -> Vec<Aim> {
         let earlier = self
             .0
@@ -195,7 +205,7 @@ impl Landmarks {
                     .iter()
                     .map(move |&landmark| Aim::After { landmark, distance })
             })
-            .take(3)
+            .take(4)
             .chain([Aim::Numbers([number].into())])
             .collect()
     }
@@ -272,6 +282,16 @@ mod tests {
             held(&landmarks, 3, "ping|save 2|done qxzw"),
             Some("done qxzw")
         );
+    }
+
+    #[test]
+    fn an_encrypted_message_is_found_by_its_first_record() {
+        let (header, body) = ("\x17\x03\x03\0\x02##", "\x17\x03\x03\0\x03###");
+        let run = marks(&format!("ping|{header}{body}"));
+        let landmarks = Landmarks::new(&run, &run);
+
+        let apart = format!("ping|ping|{header}|{body}");
+        assert_eq!(held(&landmarks, 2, &apart), Some(header));
     }
 
     #[test]

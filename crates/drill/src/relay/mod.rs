@@ -9,6 +9,7 @@ mod landmark;
 mod likeness;
 mod route;
 pub(crate) mod sockets;
+mod tls;
 mod traffic;
 mod words;
 
@@ -16,5 +17,7 @@ pub(crate) use forward::{HeldMessage, Relay};
 pub(crate) use landmark::{Aim, Landmarks};
 pub(crate) use likeness::Patterns;
 pub use route::{Route, RouteError};
-pub(crate) use traffic::{Message, Sent, Traffic, marks};
+#[cfg(test)]
+pub(crate) use traffic::messages;
+pub(crate) use traffic::{Message, Sent, Traffic, is_pipelined, marks};
 pub(crate) use words::Vocabulary;

@@ -7,20 +7,21 @@ use std::time::{Duration, Instant};
 
 use super::{
     landmark::Marks,
+    tls::{self, LatestRecords},
     words::{Vocabulary, looks_like_a_write},
 };
 
 /// Data that follows other data within this time, and without an answer in between, continues the same message.
 const PAUSE: Duration = Duration::from_millis(20);
 
+/// A message that comes this much later than its predecessor follows work, and not just a delay of the machine.
+const MAX_PIPELINE_GAP: Duration = Duration::from_millis(100);
+
 /// The number of bytes that are kept of each message.
 const PREVIEW_BYTES: usize = 240;
 
 /// How much of a connection's data is kept for the built-in forms of `--expire`.
 const KEPT_BYTES: usize = 4 << 20;
-
-/// The first bytes of a TLS handshake record.
-const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Message {
@@ -31,19 +32,41 @@ pub(crate) struct Message {
     pub(crate) answered_at: Option<Instant>,
     /// Its first bytes, which may contain a password.
     pub(crate) preview: Vec<u8>,
+    /// The length of the data that began it or, under TLS, of its first record's content.
+    pub(super) length: usize,
     pub(crate) marks: Marks,
     /// The number of the preceding message on its connection.
     pub(crate) previous: Option<usize>,
+    pub(super) previous_records: LatestRecords,
 }
 
 impl Message {
     pub(crate) fn looks_like_a_write(&self) -> bool {
         looks_like_a_write(&self.preview)
     }
+
+    /// Whether it looks like a write, or has no words that could show that it is none.
+    pub(crate) fn may_be_a_write(&self) -> bool {
+        self.looks_like_a_write()
+            || !self.marks.has_words() && !tls::begins_handshake(&self.preview)
+    }
 }
 
 pub(crate) fn marks(messages: &[Message]) -> Vec<Marks> {
     messages.iter().map(|message| message.marks).collect()
+}
+
+/// Whether message `number` can arrive as a part of the one before it, because the worker does not wait for an answer
+/// in between. After a handshake of TLS 1.3, the server's session ticket only looks like an answer.
+pub(crate) fn is_pipelined(messages: &[Message], number: usize) -> bool {
+    let [.., previous, message] = &messages[..number] else {
+        return false;
+    };
+    let is_unanswered = previous.answered_at.is_none_or(|at| at > message.sent_at);
+
+    message.previous == Some(number - 1)
+        && message.sent_at - previous.sent_at <= MAX_PIPELINE_GAP
+        && (is_unanswered || tls::ends_handshake(&previous.preview))
 }
 
 /// The data that a worker has sent on one connection. It can contain passwords.
@@ -80,6 +103,7 @@ impl Volume {
 struct Connection {
     route: usize,
     sent: Sent,
+    records: LatestRecords,
     latest: Option<usize>,
     /// The indexes of its messages since the last answer.
     unanswered: Vec<usize>,
@@ -127,6 +151,9 @@ impl Traffic {
             connection.sent.0.extend(data);
         }
 
+        let previous_records = connection.records;
+        connection.records.add(data);
+
         self.volume.bytes += data.len();
         if connection.unanswered.is_empty() {
             self.volume.requests += 1;
@@ -141,8 +168,10 @@ impl Traffic {
             sent_at: now,
             answered_at: None,
             preview: preview.to_vec(),
+            length: tls::record_length(data).unwrap_or(data.len()),
             marks: Marks::of(connection.route, data.len(), preview),
             previous: connection.latest.replace(self.messages.len() + 1),
+            previous_records,
         });
         Some(self.messages.len())
     }
@@ -226,15 +255,31 @@ impl Traffic {
     pub(crate) fn uses_tls(&self, route: usize) -> bool {
         self.messages
             .iter()
-            .any(|message| message.route == route && has_handshake(&message.preview))
+            .any(|message| message.route == route && tls::begins_handshake(&message.preview))
     }
 }
 
-/// Whether a message begins a TLS handshake. MySQL's clients may send their 36-byte request for TLS in front of it.
-fn has_handshake(data: &[u8]) -> bool {
-    [0, 36]
-        .iter()
-        .any(|&at| data.get(at..at + 2) == Some(&TLS_HANDSHAKE))
+/// The messages of a run. `|` follows one that is answered, and `&` one that is not. `2:` selects a second connection.
+#[cfg(test)]
+pub(crate) fn messages(run: &str) -> Vec<Message> {
+    let (mut traffic, mut now) = (Traffic::default(), Instant::now());
+    let [first, second] = [traffic.open(0), traffic.open(0)];
+
+    for text in run.split_inclusive(['|', '&']) {
+        let (connection, data) = text
+            .strip_prefix("2:")
+            .map_or((first, text), |rest| (second, rest));
+        traffic.receive(
+            connection,
+            data.trim_end_matches(['|', '&']).as_bytes(),
+            now,
+        );
+        if text.ends_with('|') {
+            traffic.answer(connection, now);
+        }
+        now += PAUSE;
+    }
+    traffic.messages
 }
 
 #[cfg(test)]
@@ -264,6 +309,24 @@ mod tests {
         assert_eq!(send(&mut traffic, connection, at(100)), Some(3));
 
         assert_eq!(traffic.volume.requests, 2);
+    }
+
+    #[test]
+    fn a_message_is_pipelined_only_directly_after_one_that_needs_no_answer() {
+        let pipelined = |text| {
+            let run = messages(text);
+            is_pipelined(&run, run.len())
+        };
+
+        assert!(pipelined("begin&update"));
+        assert!(pipelined("\x14\x03\x03|update"));
+        assert!(!pipelined("begin|update"));
+        assert!(!pipelined("begin&2:read|update"));
+        assert!(!pipelined("update"));
+
+        let mut after_work = messages("close&update");
+        after_work[1].sent_at += MAX_PIPELINE_GAP;
+        assert!(!is_pipelined(&after_work, 2));
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use super::tls::{is_encrypted, record_lengths};
+
 /// How much of each piece of data is searched for words, and how many are kept.
 const SEARCHED_BYTES: usize = 4_096;
 const MAX_WORDS: usize = 100_000;
@@ -61,25 +63,9 @@ fn hashes(route: usize, data: &[u8]) -> Vec<u64> {
         return words(data).map(|word| hash(route, word)).collect();
     }
 
-    let record_length = |record: &[u8]| {
-        Some(usize::from(u16::from_be_bytes([
-            *record.get(3)?,
-            *record.get(4)?,
-        ])))
-    };
-    let records = std::iter::successors(Some(data), |record| {
-        record.get(5 + record_length(record)?..)
-    });
-    records
-        .take_while(|record| is_encrypted(record))
-        .filter_map(record_length)
+    record_lengths(data)
         .map(|length| hash(route, &length.to_le_bytes()))
         .collect()
-}
-
-/// Whether data begins with a record of TLS.
-pub(super) const fn is_encrypted(data: &[u8]) -> bool {
-    matches!(data, [0x14..=0x17, 0x03, 0x01..=0x04, ..])
 }
 
 /// The tokens that are likely to be the same in each run: at least three letters that are not a hexadecimal number.

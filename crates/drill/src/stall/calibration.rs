@@ -57,12 +57,6 @@ impl Calibration {
             .has_a_word_of(message.route, &message.preview)
     }
 
-    /// Whether the worker sent this message before its predecessor on the connection had an answer.
-    pub(super) fn is_pipelined(&self, message: &Message) -> bool {
-        let previous = message.previous.map(|number| &self.messages[number - 1]);
-        previous.is_some_and(|previous| previous.answered_at.is_none_or(|at| at > message.sent_at))
-    }
-
     pub(super) fn is_idle(&self, message: &Message) -> bool {
         self.pace.as_ref().is_some_and(|pace| pace.is_idle(message))
     }

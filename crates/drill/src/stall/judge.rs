@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     data::{DataResult, DataTest, Observation},
-    relay::{Aim, marks},
+    relay::{Aim, is_pipelined, marks},
 };
 
 /// The tried points, by number.
@@ -234,7 +234,8 @@ pub(super) fn overlaps(
         return None;
     }
 
-    let second = marks(trial.second.messages());
+    let messages = trial.second.messages();
+    let second = marks(messages);
     if plan.setup.successor.is_none() {
         let aim = Aim::counterpart(
             &marks(&trial.first.traffic.messages),
@@ -256,7 +257,7 @@ pub(super) fn overlaps(
         Some(Overlap::new(
             Aim::counterpart(&second, number, &second, &second)?,
             Aim::by_length(&second, number),
-            trial.second.messages()[number - 1].looks_like_a_write(),
+            messages[number - 1].may_be_a_write() && !is_pipelined(messages, number),
         ))
     };
     Some(distinct.filter_map(overlap).collect())
@@ -354,30 +355,40 @@ pub(super) fn has_survived_a_takeover(points: &Points) -> bool {
         .any(|point| point.takeover == Some(Takeover::Complete) && point.data == Data::Intact)
 }
 
+/// One letter for each point: a complete or a missing takeover, a wait, damage, `?` if its message was not found, or `-`
+/// if it was not tried.
+#[cfg(test)]
+pub(super) fn points(pattern: &str) -> Points {
+    let report = |(point, letter)| {
+        let (takeover, data) = match letter {
+            'C' => (Some(Takeover::Complete), Data::Intact),
+            'M' => (Some(Takeover::Missing), Data::Intact),
+            'W' => (Some(Takeover::Waited), Data::Intact),
+            'D' => (Some(Takeover::Complete), Data::Damaged),
+            '?' => (None, Data::NotJudged),
+            _ => return None,
+        };
+        let report = PointReport {
+            point,
+            takeover,
+            data,
+            overlapped: false,
+        };
+        Some((point, report))
+    };
+    (1..).zip(pattern.chars()).filter_map(report).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// One letter for each point: a complete or a missing takeover, a wait, or a point that was not tried.
-    fn points(pattern: &str) -> Points {
-        let report = |(point, letter)| {
-            let takeover = match letter {
-                'C' => Takeover::Complete,
-                'M' => Takeover::Missing,
-                'W' => Takeover::Waited,
-                _ => return None,
-            };
-            Some((
-                point,
-                PointReport {
-                    point,
-                    takeover: Some(takeover),
-                    data: Data::Intact,
-                    overlapped: false,
-                },
-            ))
-        };
-        (1..).zip(pattern.chars()).filter_map(report).collect()
+    #[test]
+    fn a_point_that_was_not_found_neither_confirms_nor_excuses_a_failure() {
+        let next = |pattern| leading_failures(&points(pattern)).map(|next| next.point);
+
+        assert_eq!(["DDC", "?DC", "D?C"].map(next), [Some(3); 3]);
+        assert_eq!(["CDC", "C?DC", "DD?"].map(next), [None; 3]);
     }
 
     #[test]

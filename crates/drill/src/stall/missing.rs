@@ -1,5 +1,7 @@
 //! Lists what a drill without damage still lacks for a pass. Pure.
 
+use std::iter;
+
 use fencedlock_core::util::text::plural;
 
 use super::{
@@ -12,6 +14,7 @@ use super::{
 };
 use crate::{
     inconclusive::{Inconclusive, Reason},
+    relay::{Message, is_pipelined},
     setup::Input,
 };
 
@@ -151,21 +154,20 @@ fn untried_messages(
 
     let is_complete = matches!(plan.selection, Selection::All { .. });
     let ranks = schedule::ranks(calibration);
-    let is_expected = |point: usize| {
-        let message = &calibration.messages[point - 1];
+    let is_needed = |point: usize| {
         // A message that only one run has sent, or a daemon's poll, may never come again.
-        let comes_again = (calibration.landmarks.mark(point).is_some()
-            || calibration.patterns.is_in_other_run(point))
-            && !calibration.is_idle(message);
-        let is_needed = ranks[point - 1] == Rank::ChangesData
-            || is_complete && ranks[point - 1] <= Rank::First && comes_again;
-        // A pipelined message may arrive as a part of its predecessor, and a stall there holds both.
-        is_needed && !calibration.is_pipelined(message)
+        let comes_again = || {
+            (calibration.landmarks.mark(point).is_some()
+                || calibration.patterns.is_in_other_run(point))
+                && !calibration.is_idle(&calibration.messages[point - 1])
+        };
+        ranks[point - 1] == Rank::ChangesData
+            || is_complete && ranks[point - 1] <= Rank::First && comes_again()
     };
     let unreached = schedule
         .required
         .iter()
-        .filter(|point| is_expected(**point) && points[point].takeover.is_none())
+        .filter(|point| !was_held(**point, &calibration.messages, points) && is_needed(**point))
         .count();
 
     let later = if is_complete {
@@ -180,6 +182,18 @@ fn untried_messages(
         plural(count, "message")
     );
     (count > 0).then(|| Inconclusive::new(Reason::MessagesUntried, message))
+}
+
+/// Whether a trial has held a message back. One that is pipelined is also held back by a stall at the one before it.
+fn was_held(point: usize, messages: &[Message], points: &Points) -> bool {
+    let mut carriers = iter::successors(Some(point), |number| {
+        is_pipelined(messages, *number).then(|| number - 1)
+    });
+    carriers.any(|number| {
+        points
+            .get(&number)
+            .is_some_and(|report| report.takeover.is_some())
+    })
 }
 
 fn no_overlap(points: &Points, evidence: &Evidence) -> Option<Inconclusive> {
@@ -206,4 +220,22 @@ fn unchanged_input(plan: &Plan) -> Option<Inconclusive> {
                    changes the input, or --fixed-input if it cannot change during a job";
     (plan.setup.input == Input::Unstated)
         .then(|| Inconclusive::new(Reason::InputUnchanged, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::judge::points, *};
+    use crate::relay::messages;
+
+    #[test]
+    fn a_pipelined_message_is_held_only_if_its_predecessor_was() {
+        let pipelined = messages("begin&read&update");
+
+        assert!(was_held(3, &pipelined, &points("--C")));
+        assert!(was_held(3, &pipelined, &points("-C?")));
+        assert!(was_held(3, &pipelined, &points("C??")));
+        assert!(!was_held(3, &pipelined, &points("--?")));
+        assert!(!was_held(3, &pipelined, &points("???")));
+        assert!(!was_held(3, &messages("begin&read|update"), &points("CC?")));
+    }
 }
