@@ -48,15 +48,18 @@ pub(super) struct LatestRecords {
 }
 
 impl LatestRecords {
-    pub(super) fn add(&mut self, data: &[u8]) {
+    /// Returns the lengths of the records that begin in `data`.
+    pub(super) fn add(&mut self, data: &[u8]) -> Vec<usize> {
         let mut end = self.missing_bytes;
+        let lengths: Vec<_> = record_lengths(data.get(end..).unwrap_or_default()).collect();
 
-        for length in record_lengths(data.get(end..).unwrap_or_default()) {
+        for &length in &lengths {
             self.lengths.rotate_right(1);
             self.lengths[0] = Some(length);
             end += HEADER_BYTES + length;
         }
         self.missing_bytes = end.saturating_sub(data.len());
+        lengths
     }
 }
 

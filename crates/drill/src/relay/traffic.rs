@@ -3,7 +3,10 @@
 //! The relay knows no protocol, so a message is what the worker sends on one connection until it gets an answer or
 //! pauses.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::HashSet,
+    time::{Duration, Instant},
+};
 
 use super::{
     landmark::Marks,
@@ -56,9 +59,18 @@ pub(crate) fn marks(messages: &[Message]) -> Vec<Marks> {
     messages.iter().map(|message| message.marks).collect()
 }
 
-/// Whether message `number` can arrive as a part of the one before it, because the worker does not wait for an answer
-/// in between. After a handshake of TLS 1.3, the server's session ticket only looks like an answer.
-pub(crate) fn is_pipelined(messages: &[Message], number: usize) -> bool {
+/// Whether message `number` can arrive as a part of its predecessor in another run.
+pub(crate) fn can_join_predecessor(
+    messages: &[Message],
+    number: usize,
+    joined: &JoinedRecords,
+) -> bool {
+    is_pipelined(messages, number) || joined.has_beginning_of(&messages[number - 1])
+}
+
+/// Whether the worker sent message `number` directly after the one before it, without waiting for an answer. After a
+/// handshake of TLS 1.3, the server's session ticket only looks like an answer.
+fn is_pipelined(messages: &[Message], number: usize) -> bool {
     let [.., previous, message] = &messages[..number] else {
         return false;
     };
@@ -67,6 +79,27 @@ pub(crate) fn is_pipelined(messages: &[Message], number: usize) -> bool {
     message.previous == Some(number - 1)
         && message.sent_at - previous.sent_at <= MAX_PIPELINE_GAP
         && (is_unanswered || tls::ends_handshake(&previous.preview))
+}
+
+/// The pairs of TLS records that have arrived in one message. Each is a route and the two lengths.
+///
+/// With HTTP/2, a worker sends without waiting, so chance decides which of its records begin a message.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct JoinedRecords(HashSet<(usize, [usize; 2])>);
+
+impl JoinedRecords {
+    pub(crate) fn extend(&mut self, other: &Self) {
+        self.0.extend(&other.0);
+    }
+
+    /// Whether the first record of a message has arrived together with the record that precedes it here.
+    fn has_beginning_of(&self, message: &Message) -> bool {
+        let previous = message.previous_records.lengths[0];
+        previous.is_some_and(|previous| {
+            self.0
+                .contains(&(message.route, [previous, message.length]))
+        })
+    }
 }
 
 /// The data that a worker has sent on one connection. It can contain passwords.
@@ -118,6 +151,7 @@ pub(crate) struct Traffic {
     pub(crate) messages: Vec<Message>,
     pub(crate) volume: Volume,
     pub(crate) vocabulary: Vocabulary,
+    pub(crate) joined_records: JoinedRecords,
     /// Whether [`Self::sent`] is needed.
     pub(super) keeps_data: bool,
     /// How often a server has sent data after a request.
@@ -151,13 +185,22 @@ impl Traffic {
             connection.sent.0.extend(data);
         }
 
-        let previous_records = connection.records;
-        connection.records.add(data);
-
+        let is_request = connection.unanswered.is_empty();
+        let begins_message = is_request || !connection.forwarded_at.is_some_and(is_recent);
         self.volume.bytes += data.len();
-        if connection.unanswered.is_empty() {
-            self.volume.requests += 1;
-        } else if connection.forwarded_at.is_some_and(is_recent) {
+        self.volume.requests += usize::from(is_request);
+
+        let previous_records = connection.records;
+        let continued = previous_records.lengths[0].filter(|_| !begins_message);
+        let lengths: Vec<_> = continued
+            .into_iter()
+            .chain(connection.records.add(data))
+            .collect();
+        let pairs = lengths
+            .array_windows()
+            .map(|pair| (connection.route, *pair));
+        self.joined_records.0.extend(pairs);
+        if !begins_message {
             return None;
         }
 
@@ -327,6 +370,28 @@ mod tests {
         let mut after_work = messages("close&update");
         after_work[1].sent_at += MAX_PIPELINE_GAP;
         assert!(!is_pipelined(&after_work, 2));
+    }
+
+    #[test]
+    fn a_record_can_join_only_one_that_it_has_arrived_with() {
+        let records = [
+            "\x17\x03\x03\0\x01#",
+            "\x17\x03\x03\0\x02##",
+            "\x17\x03\x03\0\x03###",
+        ];
+        let (mut traffic, now) = (Traffic::default(), Instant::now());
+        let connection = traffic.open(0);
+
+        traffic.receive(connection, records[..2].concat().as_bytes(), now);
+        traffic.forward(connection, now);
+        traffic.receive(connection, records[2].as_bytes(), now);
+
+        let can_join = |(one, other): (usize, usize)| {
+            let run = messages(&format!("{}|{}", records[one], records[other]));
+            can_join_predecessor(&run, 2, &traffic.joined_records)
+        };
+        assert_eq!([(0, 1), (1, 2)].map(can_join), [true; 2]);
+        assert_eq!([(0, 2), (1, 0)].map(can_join), [false; 2]);
     }
 
     #[test]

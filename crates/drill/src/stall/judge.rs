@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     data::{DataResult, DataTest, Observation},
-    relay::{Aim, is_pipelined, marks},
+    relay::{Aim, JoinedRecords, can_join_predecessor, marks},
 };
 
 /// The tried points, by number.
@@ -221,6 +221,7 @@ pub(super) fn overlaps(
     point: usize,
     calibration: &Calibration,
     plan: &Plan,
+    joined: &JoinedRecords,
 ) -> Option<Vec<Overlap>> {
     // Until then, the worker sends only what it also sends without work, and repeating that has done no harm.
     let first_work = (1..).zip(&calibration.messages).find(|(number, message)| {
@@ -257,7 +258,8 @@ pub(super) fn overlaps(
         Some(Overlap::new(
             Aim::counterpart(&second, number, &second, &second)?,
             Aim::by_length(&second, number),
-            messages[number - 1].may_be_a_write() && !is_pipelined(messages, number),
+            messages[number - 1].may_be_a_write()
+                && !can_join_predecessor(messages, number, joined),
         ))
     };
     Some(distinct.filter_map(overlap).collect())

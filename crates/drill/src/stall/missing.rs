@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     inconclusive::{Inconclusive, Reason},
-    relay::{Message, is_pipelined},
+    relay::{JoinedRecords, Message, can_join_predecessor},
     setup::Input,
 };
 
@@ -36,6 +36,7 @@ pub(super) struct Evidence {
     pub(super) shows_a_takeover: bool,
     /// The messages of later undisturbed runs at which no copy could be stalled.
     pub(super) untried_later_messages: usize,
+    pub(super) joined_records: JoinedRecords,
     pub(super) is_granted: bool,
     /// Whether a built-in form of `--expire` has left something that may be the lock.
     pub(super) lacks_consent: bool,
@@ -167,7 +168,14 @@ fn untried_messages(
     let unreached = schedule
         .required
         .iter()
-        .filter(|point| !was_held(**point, &calibration.messages, points) && is_needed(**point))
+        .filter(|point| {
+            !was_held(
+                **point,
+                &calibration.messages,
+                points,
+                &evidence.joined_records,
+            ) && is_needed(**point)
+        })
         .count();
 
     let later = if is_complete {
@@ -184,10 +192,12 @@ fn untried_messages(
     (count > 0).then(|| Inconclusive::new(Reason::MessagesUntried, message))
 }
 
-/// Whether a trial has held a message back. One that is pipelined is also held back by a stall at the one before it.
-fn was_held(point: usize, messages: &[Message], points: &Points) -> bool {
-    let mut carriers = iter::successors(Some(point), |number| {
-        is_pipelined(messages, *number).then(|| number - 1)
+/// Whether a trial has held a message back. A stall at its predecessor does that too, if the two can arrive together.
+fn was_held(point: usize, messages: &[Message], points: &Points, joined: &JoinedRecords) -> bool {
+    let mut carriers = iter::successors(Some(point), |&number| {
+        messages[number - 1]
+            .previous
+            .filter(|_| can_join_predecessor(messages, number, joined))
     });
     carriers.any(|number| {
         points
@@ -229,13 +239,14 @@ mod tests {
 
     #[test]
     fn a_pipelined_message_is_held_only_if_its_predecessor_was() {
-        let pipelined = messages("begin&read&update");
+        let is_held =
+            |run, tried| was_held(3, &messages(run), &points(tried), &JoinedRecords::default());
 
-        assert!(was_held(3, &pipelined, &points("--C")));
-        assert!(was_held(3, &pipelined, &points("-C?")));
-        assert!(was_held(3, &pipelined, &points("C??")));
-        assert!(!was_held(3, &pipelined, &points("--?")));
-        assert!(!was_held(3, &pipelined, &points("???")));
-        assert!(!was_held(3, &messages("begin&read|update"), &points("CC?")));
+        for tried in ["--C", "-C?", "C??"] {
+            assert!(is_held("begin&read&update", tried), "{tried}");
+        }
+        assert!(!is_held("begin&read&update", "--?"));
+        assert!(!is_held("begin&read&update", "???"));
+        assert!(!is_held("begin&read|update", "CC?"));
     }
 }

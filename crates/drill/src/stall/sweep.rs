@@ -302,6 +302,12 @@ impl Sweep<'_, '_> {
                     .note(self.calibration, trial.second.messages(), false);
             }
 
+            for run in [&trial.first, &trial.second] {
+                self.evidence
+                    .joined_records
+                    .extend(&run.traffic.joined_records);
+            }
+
             let takeover =
                 judge::takeover(trial, self.calibration, plan, self.stage.grants_the_lock());
             result.takeover = Some(takeover);
@@ -335,8 +341,13 @@ impl Sweep<'_, '_> {
         plain: &Trial,
         target: &Target,
     ) -> Result<(), Inconclusive> {
-        let Some(seconds) = judge::overlaps(plain, result.point, self.calibration, self.stage.plan)
-        else {
+        let Some(seconds) = judge::overlaps(
+            plain,
+            result.point,
+            self.calibration,
+            self.stage.plan,
+            &self.evidence.joined_records,
+        ) else {
             return Ok(());
         };
         self.evidence.planned_overlaps += 1;
