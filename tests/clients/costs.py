@@ -61,9 +61,10 @@ def added_cost(worker_port: int, access: str, run: Run, many_writes: int = 100) 
             return added_round_trips(session, relay, run, steps)
 
         return AddedCost(
+            # This comes first, because a library closes its spare connection when that has been idle for some seconds.
+            hold_inside_transaction=added(inside),
             transaction_of_one_write=added(short),
             transaction_of_many_writes=added(f"hold begin {'write ' * many_writes} commit end"),
-            hold_inside_transaction=added(inside),
             each_autocommit_write=(added(f"hold {'write ' * 5} end") - added("hold write end")) / 4,
             each_autocommit_read=(added(f"hold {'read ' * 5} end") - added("hold read end")) / 4,
             new_connections=relay.connections - connections,
