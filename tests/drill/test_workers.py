@@ -137,7 +137,7 @@ def test_a_snapshot_that_only_reads_its_fence_fails(worker: str, expected: str, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("worker", "store"), [("Transaction", "mysql"), *(("Document", store) for store in ["redis", "redis_with_tls", "http", "postgres", "mongodb"])])
+@pytest.mark.parametrize(("worker", "store"), [("Transaction", "mysql"), *(("Document", store) for store in ANY_STORE if store != "mysql")])
 def test_a_correct_worker_passes_20_times_with_default_settings(worker: str, store: str, rig_on: Callable[[str], Rig]) -> None:
     rig = rig_on(store)
     with other_traffic(rig):
