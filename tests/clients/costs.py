@@ -53,21 +53,27 @@ def added_cost(worker_port: int, access: str, run: Run, many_writes: int = 100) 
     short, inside = "hold begin write commit end", "begin write hold write end commit"
     with run.read_committed(), counting_relay(run.port) as relay, closing(Session(worker_port)) as session:
         session.ok("open", access, relay.port, run.database_name, 2, "direct")
-        for _ in range(WARMING_ROUNDS):
-            round_trips(session, relay, run, f"{short} {inside} hold write read end")
-        connections = relay.connections
+
+        def connections_of(rounds: int) -> int:
+            before = relay.connections
+            for _ in range(rounds):
+                round_trips(session, relay, run, f"{short} {inside} hold write read end")
+            return relay.connections - before
+
+        # They are counted first, because a library may close its spare connection during the long transactions.
+        connections_of(WARMING_ROUNDS)
+        new_connections = connections_of(COUNTED_ROUNDS)
 
         def added(steps: str) -> int:
             return added_round_trips(session, relay, run, steps)
 
         return AddedCost(
-            # This comes first, because a library closes its spare connection when that has been idle for some seconds.
-            hold_inside_transaction=added(inside),
             transaction_of_one_write=added(short),
             transaction_of_many_writes=added(f"hold begin {'write ' * many_writes} commit end"),
+            hold_inside_transaction=added(inside),
             each_autocommit_write=(added(f"hold {'write ' * 5} end") - added("hold write end")) / 4,
             each_autocommit_read=(added(f"hold {'read ' * 5} end") - added("hold read end")) / 4,
-            new_connections=relay.connections - connections,
+            new_connections=new_connections,
         )
 
 
