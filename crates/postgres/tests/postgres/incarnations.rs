@@ -338,6 +338,21 @@ const PAUSE_BEFORE_THE_ERROR: (&str, &str) = (
     "perform pg_advisory_xact_lock(1); --",
 );
 
+/// Returns the result of a write that is paused by [`PAUSE_BEFORE_THE_ERROR`] while `change` runs.
+async fn write_during(lock: &Lock, claim: &str, change: impl Future<Output = ()>) -> String {
+    let blocker = lock.world.db.session("postgres").await;
+    text(&blocker, "select pg_advisory_lock(1)").await;
+
+    let change_in_the_pause = async {
+        let is_waiting =
+            "select count(*) > 0 from pg_locks where locktype = 'advisory' and not granted";
+        until(&blocker, is_waiting, "t").await;
+        change.await;
+        text(&blocker, "select pg_advisory_unlock(1)").await;
+    };
+    tokio::join!(lock.write(claim), change_in_the_pause).0
+}
+
 /// Returns the results of the owner's write that overlaps its readmission, of its next one, and of a former owner's.
 async fn write_during_a_readmission(name: &str, defects: Defects) -> [String; 3] {
     let server = Server::start(name, &[]);
@@ -345,22 +360,14 @@ async fn write_during_a_readmission(name: &str, defects: Defects) -> [String; 3]
     let (former, claim) = (lock.take(1).await, lock.take(2).await);
     server.command("crash");
 
-    let blocker = lock.world.db.session("postgres").await;
-    text(&blocker, "select pg_advisory_lock(1)").await;
     let readmit = async {
-        let is_waiting =
-            "select count(*) > 0 from pg_locks where locktype = 'advisory' and not granted";
-        until(&blocker, is_waiting, "t").await;
         assert_eq!(
             activate(&lock.world.boundary(), 2).await,
             Ok(Activation::Activated)
         );
-        text(&blocker, "select pg_advisory_unlock(1)").await;
     };
-
-    let (overlapping, ()) = tokio::join!(lock.write(&claim), readmit);
     [
-        overlapping,
+        write_during(&lock, &claim, readmit).await,
         lock.write(&claim).await,
         lock.write(&former).await,
     ]
@@ -384,6 +391,42 @@ async fn a_second_reading_of_the_incarnation_tells_the_owner_that_it_lost_the_lo
 
     let results = write_during_a_readmission("two-readings", READS_TWICE).await;
     assert_eq!(results, ["FL002", "ok", "FL002"]);
+}
+
+/// Returns the results of a write that overlaps the opening of the guard after a restart, of the next one, and of a former
+/// owner's. There is a row for the owner at the fence, and one for a later owner.
+async fn write_during_an_opening(name: &str, defects: Defects) -> Vec<[String; 3]> {
+    let server = Server::start(name, &[]);
+    let mut results = Vec::new();
+
+    for epoch in [2, 3] {
+        let lock = Lock::installed(&server, Kind::Lease, defects).await;
+        let former = lock.take(1).await;
+        let claim = lock.take(2).await.replace("=2@", &format!("={epoch}@"));
+        server.command("crash");
+
+        let open = async { lock.world.boundary().open().await.unwrap() };
+        results.push([
+            write_during(&lock, &claim, open).await,
+            lock.write(&claim).await,
+            lock.write(&former).await,
+        ]);
+    }
+    results
+}
+
+#[tokio::test]
+async fn a_write_that_overlaps_the_opening_of_the_guard_may_be_repeated() {
+    let results = write_during_an_opening("opening", &[PAUSE_BEFORE_THE_ERROR]).await;
+    assert_eq!(results, [["40001", "ok", "FL002"]; 2]);
+}
+
+#[tokio::test]
+async fn a_second_reading_of_the_opening_tells_the_owner_that_it_lost_the_lock() {
+    const READS_TWICE: Defects = &[PAUSE_BEFORE_THE_ERROR, ("has_found_it_closed or ", "")];
+
+    let results = write_during_an_opening("two-openings", READS_TWICE).await;
+    assert_eq!(results, [["FL002", "ok", "FL002"]; 2]);
 }
 
 /// A connection outlasts the load of a dump, so an activation that has stalled could admit a former owner.
