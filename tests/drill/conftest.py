@@ -106,3 +106,9 @@ def rig(rig_on: Callable[[str], Rig]) -> Rig:
 def shop(lock_url: str, redis: str) -> Iterator[Shop]:
     with Shop(lock_url, redis).running() as rig:
         yield rig
+
+
+@pytest.fixture
+def shop_with_tls(lock_url: str, redis_with_tls: str) -> Iterator[Shop]:
+    with Shop(lock_url, redis_with_tls).running() as rig:
+        yield rig

@@ -129,7 +129,7 @@ class Shop(Rig):
 
     def redis(self, command: str) -> str:
         """Shell text that runs a command, in which `:NAME` is one of this test's keys."""
-        return f"redis-cli -u {self.environment['STORE_URL']} {command.replace(' :', f' {self.job}:')}"
+        return f"redis-cli --insecure -u {self.environment['STORE_URL']} {command.replace(' :', f' {self.job}:')}"
 
     def equal(self, one: str, other: str) -> str:
         return f'test "$({self.redis(f"get {one}")})" = "$({self.redis(f"get {other}")})"'

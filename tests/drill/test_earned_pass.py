@@ -159,6 +159,14 @@ def test_a_successor_is_held_at_a_write_that_has_a_random_word(job: str, success
     assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker(successor)))) == expected
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("job", "expected"), [("quick_order", "Failed"), ("quick_order_fenced", "Passed")])
+def test_a_successor_is_held_at_an_encrypted_write(job: str, expected: str, shop_with_tls: Shop) -> None:
+    shop = shop_with_tls
+    options = {"reset": shop.redis("mset :orders 2 :total 2"), "check": None, "invariant": shop.equal(":total", ":orders")}
+    assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("recount")))) == expected
+
+
 @pytest.mark.parametrize(("job", "expected"), [("pay", "Failed"), ("pay_fenced", "Passed")])
 def test_a_daemon_needs_no_time_for_its_work(job: str, expected: str, shop: Shop) -> None:
     assert outcome(shop.drill([*shop.worker(job), "--serve"], timeout="3s", patience="3s")) == expected

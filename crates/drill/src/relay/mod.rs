@@ -19,5 +19,5 @@ pub(crate) use likeness::Patterns;
 pub use route::{Route, RouteError};
 #[cfg(test)]
 pub(crate) use traffic::messages;
-pub(crate) use traffic::{JoinedRecords, Message, Sent, Traffic, can_join_predecessor, marks};
+pub(crate) use traffic::{JoinedRecords, Message, Sent, Traffic, carriers, marks};
 pub(crate) use words::Vocabulary;

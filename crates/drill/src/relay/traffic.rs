@@ -5,6 +5,7 @@
 
 use std::{
     collections::HashSet,
+    iter,
     time::{Duration, Instant},
 };
 
@@ -59,12 +60,21 @@ pub(crate) fn marks(messages: &[Message]) -> Vec<Marks> {
     messages.iter().map(|message| message.marks).collect()
 }
 
-/// Whether message `number` can arrive as a part of its predecessor in another run.
-pub(crate) fn can_join_predecessor(
+/// The messages at which a stall holds back message `number`: itself, and the predecessors with which it can arrive.
+pub(crate) fn carriers(
     messages: &[Message],
     number: usize,
     joined: &JoinedRecords,
-) -> bool {
+) -> impl Iterator<Item = usize> {
+    iter::successors(Some(number), |&number| {
+        messages[number - 1]
+            .previous
+            .filter(|_| can_join_predecessor(messages, number, joined))
+    })
+}
+
+/// Whether message `number` can arrive as a part of its predecessor in another run.
+fn can_join_predecessor(messages: &[Message], number: usize, joined: &JoinedRecords) -> bool {
     is_pipelined(messages, number) || joined.has_beginning_of(&messages[number - 1])
 }
 

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     data::{DataResult, DataTest, Observation},
-    relay::{Aim, JoinedRecords, can_join_predecessor, marks},
+    relay::{Aim, JoinedRecords, Message, carriers, marks},
 };
 
 /// The tried points, by number.
@@ -200,15 +200,18 @@ pub(super) fn data(
 pub(super) struct Overlap {
     /// The ways to find it. Each takes one run.
     pub(super) aims: Vec<Aim>,
-    /// Whether a pass needs it.
-    pub(super) is_needed: bool,
+    /// Its number among the messages of another job. `None` for a copy of the same job.
+    pub(super) successor_message: Option<usize>,
 }
 
 impl Overlap {
     /// It tries `aim` twice, because messages that arrive together in one run arrive apart in the next.
-    fn new(aim: Aim, fallback: Option<Aim>, is_needed: bool) -> Self {
+    fn new(aim: Aim, fallback: Option<Aim>, successor_message: Option<usize>) -> Self {
         let aims = [aim.clone(), aim].into_iter().chain(fallback).collect();
-        Self { aims, is_needed }
+        Self {
+            aims,
+            successor_message,
+        }
     }
 }
 
@@ -221,7 +224,6 @@ pub(super) fn overlaps(
     point: usize,
     calibration: &Calibration,
     plan: &Plan,
-    joined: &JoinedRecords,
 ) -> Option<Vec<Overlap>> {
     // Until then, the worker sends only what it also sends without work, and repeating that has done no harm.
     let first_work = (1..).zip(&calibration.messages).find(|(number, message)| {
@@ -235,8 +237,7 @@ pub(super) fn overlaps(
         return None;
     }
 
-    let messages = trial.second.messages();
-    let second = marks(messages);
+    let second = marks(trial.second.messages());
     if plan.setup.successor.is_none() {
         let aim = Aim::counterpart(
             &marks(&trial.first.traffic.messages),
@@ -244,9 +245,7 @@ pub(super) fn overlaps(
             &marks(&calibration.messages),
             &second,
         );
-        return Some(Vec::from_iter(
-            aim.map(|aim| Overlap::new(aim, None, false)),
-        ));
+        return Some(Vec::from_iter(aim.map(|aim| Overlap::new(aim, None, None))));
     }
 
     let mut seen = HashSet::new();
@@ -258,11 +257,21 @@ pub(super) fn overlaps(
         Some(Overlap::new(
             Aim::counterpart(&second, number, &second, &second)?,
             Aim::by_length(&second, number),
-            messages[number - 1].may_be_a_write()
-                && !can_join_predecessor(messages, number, joined),
+            Some(number),
         ))
     };
     Some(distinct.filter_map(overlap).collect())
+}
+
+/// Whether message `number` of another job may be a write, and no stall at the messages in `held` has held it back.
+pub(super) fn is_untried_write(
+    messages: &[Message],
+    number: usize,
+    held: &[usize],
+    joined: &JoinedRecords,
+) -> bool {
+    messages[number - 1].may_be_a_write()
+        && !carriers(messages, number, joined).any(|carrier| held.contains(&carrier))
 }
 
 fn last_failure(points: &Points) -> Option<usize> {
@@ -384,6 +393,22 @@ pub(super) fn points(pattern: &str) -> Points {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::relay::messages;
+
+    #[test]
+    fn a_pipelined_write_of_another_job_is_tried_only_if_its_predecessor_was_held() {
+        let is_untried = |run, held: &[usize]| {
+            is_untried_write(&messages(run), 3, held, &JoinedRecords::default())
+        };
+
+        assert!(!is_untried("begin&select&update", &[1]));
+        assert!(!is_untried("begin|select&update", &[2]));
+        assert!(!is_untried("begin|select|select", &[]));
+
+        assert!(is_untried("begin&select&update", &[]));
+        assert!(is_untried("begin|select&update", &[1]));
+        assert!(is_untried("begin|select|update", &[1, 2]));
+    }
 
     #[test]
     fn a_point_that_was_not_found_neither_confirms_nor_excuses_a_failure() {

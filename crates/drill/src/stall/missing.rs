@@ -1,7 +1,5 @@
 //! Lists what a drill without damage still lacks for a pass. Pure.
 
-use std::iter;
-
 use fencedlock_core::util::text::plural;
 
 use super::{
@@ -14,7 +12,7 @@ use super::{
 };
 use crate::{
     inconclusive::{Inconclusive, Reason},
-    relay::{JoinedRecords, Message, can_join_predecessor},
+    relay::{JoinedRecords, Message, carriers},
     setup::Input,
 };
 
@@ -194,12 +192,7 @@ fn untried_messages(
 
 /// Whether a trial has held a message back. A stall at its predecessor does that too, if the two can arrive together.
 fn was_held(point: usize, messages: &[Message], points: &Points, joined: &JoinedRecords) -> bool {
-    let mut carriers = iter::successors(Some(point), |&number| {
-        messages[number - 1]
-            .previous
-            .filter(|_| can_join_predecessor(messages, number, joined))
-    });
-    carriers.any(|number| {
+    carriers(messages, point, joined).any(|number| {
         points
             .get(&number)
             .is_some_and(|report| report.takeover.is_some())

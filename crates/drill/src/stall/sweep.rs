@@ -341,23 +341,24 @@ impl Sweep<'_, '_> {
         plain: &Trial,
         target: &Target,
     ) -> Result<(), Inconclusive> {
-        let Some(seconds) = judge::overlaps(
-            plain,
-            result.point,
-            self.calibration,
-            self.stage.plan,
-            &self.evidence.joined_records,
-        ) else {
+        let Some(seconds) = judge::overlaps(plain, result.point, self.calibration, self.stage.plan)
+        else {
             return Ok(());
         };
         self.evidence.planned_overlaps += 1;
 
+        let mut held = Vec::new();
         for second in seconds {
             let Some(trial) = self.overlapping_trial(target, second.aims).await? else {
-                self.evidence.has_missed_an_overlap |= second.is_needed;
+                self.evidence.has_missed_an_overlap |=
+                    second.successor_message.is_some_and(|number| {
+                        let joined = &self.evidence.joined_records;
+                        judge::is_untried_write(plain.second.messages(), number, &held, joined)
+                    });
                 continue;
             };
 
+            held.extend(second.successor_message);
             result.overlapped = true;
             if self
                 .judge(result.point, &trial, Takeover::Complete, Some(&plain.data))
