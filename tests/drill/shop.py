@@ -63,6 +63,11 @@ def quick_order_fenced() -> None:
     order()
 
 
+def recount_in_equal_lengths() -> None:
+    """Its read and its write have the same length, which is all that TLS shows."""
+    redis.call("set", TOTAL, redis.call("getrange", ORDERS, 0, 9), "keepttl")
+
+
 def recount_with_a_token(length: int = 6) -> None:
     """Its write has a random word."""
     token = "".join(random.choices("ghijklmnopqrstuvwxyz", k=length))

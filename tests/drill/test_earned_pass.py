@@ -161,10 +161,10 @@ def test_a_successor_is_held_at_a_write_that_has_a_random_word(job: str, success
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("job", "expected"), [("quick_order", "Failed"), ("quick_order_fenced", "Passed")])
-def test_a_successor_is_held_at_an_encrypted_write(job: str, expected: str, shop_with_tls: Shop) -> None:
+def test_a_successor_is_held_at_an_encrypted_write_of_the_length_of_its_read(job: str, expected: str, shop_with_tls: Shop) -> None:
     shop = shop_with_tls
     options = {"reset": shop.redis("mset :orders 2 :total 2"), "check": None, "invariant": shop.equal(":total", ":orders")}
-    assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("recount")))) == expected
+    assert outcome(shop.drill(job, **options, successor=" ".join(shop.worker("recount_in_equal_lengths")))) == expected
 
 
 @pytest.mark.parametrize(("job", "expected"), [("pay", "Failed"), ("pay_fenced", "Passed")])

@@ -19,9 +19,11 @@ pub(super) fn begins_handshake(data: &[u8]) -> bool {
         .any(|&at| data.get(at..at + 2) == Some(&[0x16, 0x03]))
 }
 
-/// Whether data begins with the record that precedes a client's end of a TLS 1.3 handshake.
-pub(super) const fn ends_handshake(data: &[u8]) -> bool {
-    matches!(data, [0x14, 0x03, ..])
+/// Whether a message of so many records, which begins with `data`, only ends a client's handshake of TLS 1.3.
+///
+/// That takes the records `ChangeCipherSpec` and `Finished`. A further one may be a request.
+pub(super) const fn only_ends_handshake(data: &[u8], records: usize) -> bool {
+    matches!(data, [0x14, 0x03, ..]) && records <= 2
 }
 
 /// The length of the content of the record that `data` begins with.
@@ -54,12 +56,21 @@ impl LatestRecords {
         let lengths: Vec<_> = record_lengths(data.get(end..).unwrap_or_default()).collect();
 
         for &length in &lengths {
-            self.lengths.rotate_right(1);
-            self.lengths[0] = Some(length);
+            self.push(length);
             end += HEADER_BYTES + length;
         }
         self.missing_bytes = end.saturating_sub(data.len());
         lengths
+    }
+
+    pub(super) fn push(&mut self, length: usize) {
+        self.lengths.rotate_right(1);
+        self.lengths[0] = Some(length);
+    }
+
+    /// The lengths of only the latest `count` records.
+    pub(super) fn latest(&self, count: usize) -> [Option<usize>; KEPT_RECORDS] {
+        std::array::from_fn(|index| self.lengths[index].filter(|_| index < count))
     }
 }
 

@@ -11,7 +11,7 @@ use std::{
 
 use super::{
     landmark::Marks,
-    tls::{self, LatestRecords},
+    tls::{self, KEPT_RECORDS, LatestRecords},
     words::{Vocabulary, looks_like_a_write},
 };
 
@@ -38,6 +38,8 @@ pub(crate) struct Message {
     pub(crate) preview: Vec<u8>,
     /// The length of the data that began it or, under TLS, of its first record's content.
     pub(super) length: usize,
+    /// The number of TLS records that have begun in it.
+    records: usize,
     pub(crate) marks: Marks,
     /// The number of the preceding message on its connection.
     pub(crate) previous: Option<usize>,
@@ -75,7 +77,7 @@ pub(crate) fn carriers(
 
 /// Whether message `number` can arrive as a part of its predecessor in another run.
 fn can_join_predecessor(messages: &[Message], number: usize, joined: &JoinedRecords) -> bool {
-    is_pipelined(messages, number) || joined.has_beginning_of(&messages[number - 1])
+    is_pipelined(messages, number) || joined.has_joined(messages, number)
 }
 
 /// Whether the worker sent message `number` directly after the one before it, without waiting for an answer. After a
@@ -88,26 +90,38 @@ fn is_pipelined(messages: &[Message], number: usize) -> bool {
 
     message.previous == Some(number - 1)
         && message.sent_at - previous.sent_at <= MAX_PIPELINE_GAP
-        && (is_unanswered || tls::ends_handshake(&previous.preview))
+        && (is_unanswered || tls::only_ends_handshake(&previous.preview, previous.records))
 }
 
-/// The pairs of TLS records that have arrived in one message. Each is a route and the two lengths.
+/// The series of TLS records that have arrived in one message. Each is a route, the length of its last record, and the
+/// lengths of those before it.
 ///
 /// With HTTP/2, a worker sends without waiting, so chance decides which of its records begin a message.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct JoinedRecords(HashSet<(usize, [usize; 2])>);
+pub(crate) struct JoinedRecords(HashSet<(usize, usize, [Option<usize>; KEPT_RECORDS])>);
 
 impl JoinedRecords {
     pub(crate) fn extend(&mut self, other: &Self) {
         self.0.extend(&other.0);
     }
 
-    /// Whether the first record of a message has arrived together with the record that precedes it here.
-    fn has_beginning_of(&self, message: &Message) -> bool {
-        let previous = message.previous_records.lengths[0];
-        previous.is_some_and(|previous| {
-            self.0
-                .contains(&(message.route, [previous, message.length]))
+    /// Notes that records of these `lengths` have arrived in a message that already had the last `count` of `earlier`.
+    fn add(&mut self, route: usize, mut earlier: LatestRecords, count: usize, lengths: &[usize]) {
+        for (count, &length) in (count..).zip(lengths) {
+            let series = (1..=count.min(KEPT_RECORDS)).map(|count| earlier.latest(count));
+            self.0.extend(series.map(|before| (route, length, before)));
+            earlier.push(length);
+        }
+    }
+
+    /// Whether the first record of message `number` has arrived together with all records of its predecessor. The last
+    /// of those is not enough, because the worker may have waited for the answer to an earlier one.
+    fn has_joined(&self, messages: &[Message], number: usize) -> bool {
+        let message = &messages[number - 1];
+        message.previous.is_some_and(|previous| {
+            let count = messages[previous - 1].records;
+            let before = message.previous_records.latest(count);
+            count <= KEPT_RECORDS && self.0.contains(&(message.route, message.length, before))
         })
     }
 }
@@ -201,16 +215,13 @@ impl Traffic {
         self.volume.requests += usize::from(is_request);
 
         let previous_records = connection.records;
-        let continued = previous_records.lengths[0].filter(|_| !begins_message);
-        let lengths: Vec<_> = continued
-            .into_iter()
-            .chain(connection.records.add(data))
-            .collect();
-        let pairs = lengths
-            .array_windows()
-            .map(|pair| (connection.route, *pair));
-        self.joined_records.0.extend(pairs);
-        if !begins_message {
+        let lengths = connection.records.add(data);
+        let continued = connection.latest.filter(|_| !begins_message);
+        let earlier = continued.map_or(0, |number| self.messages[number - 1].records);
+        self.joined_records
+            .add(connection.route, previous_records, earlier, &lengths);
+        if let Some(number) = continued {
+            self.messages[number - 1].records += lengths.len();
             return None;
         }
 
@@ -222,6 +233,7 @@ impl Traffic {
             answered_at: None,
             preview: preview.to_vec(),
             length: tls::record_length(data).unwrap_or(data.len()),
+            records: lengths.len(),
             marks: Marks::of(connection.route, data.len(), preview),
             previous: connection.latest.replace(self.messages.len() + 1),
             previous_records,
@@ -372,7 +384,6 @@ mod tests {
         };
 
         assert!(pipelined("begin&update"));
-        assert!(pipelined("\x14\x03\x03|update"));
         assert!(!pipelined("begin|update"));
         assert!(!pipelined("begin&2:read|update"));
         assert!(!pipelined("update"));
@@ -382,26 +393,43 @@ mod tests {
         assert!(!is_pipelined(&after_work, 2));
     }
 
+    /// A TLS record for each digit, which is its length. The other characters stay.
+    fn encrypted(run: &str) -> String {
+        let record = |character: char| match character.to_digit(10) {
+            Some(length) => {
+                let content = "#".repeat(length as usize);
+                format!("\x17\x03\x03\0{}{content}", char::from_u32(length).unwrap())
+            }
+            None => character.to_string(),
+        };
+        run.chars().map(record).collect()
+    }
+
     #[test]
-    fn a_record_can_join_only_one_that_it_has_arrived_with() {
-        let records = [
-            "\x17\x03\x03\0\x01#",
-            "\x17\x03\x03\0\x02##",
-            "\x17\x03\x03\0\x03###",
-        ];
+    fn a_message_after_a_handshake_is_pipelined_unless_a_request_came_with_that() {
+        let pipelined = |run| {
+            let run = format!("\x14\x03\x03\0\x01#{}", encrypted(run));
+            is_pipelined(&messages(&run), 2)
+        };
+
+        assert!(pipelined("7|5"));
+        assert!(!pipelined("73|5"));
+    }
+
+    #[test]
+    fn a_record_can_join_only_a_whole_message_that_it_has_arrived_with() {
         let (mut traffic, now) = (Traffic::default(), Instant::now());
         let connection = traffic.open(0);
+        for data in ["12", "3", "45"] {
+            traffic.receive(connection, encrypted(data).as_bytes(), now);
+            traffic.forward(connection, now);
+        }
 
-        traffic.receive(connection, records[..2].concat().as_bytes(), now);
-        traffic.forward(connection, now);
-        traffic.receive(connection, records[2].as_bytes(), now);
-
-        let can_join = |(one, other): (usize, usize)| {
-            let run = messages(&format!("{}|{}", records[one], records[other]));
-            can_join_predecessor(&run, 2, &traffic.joined_records)
-        };
-        assert_eq!([(0, 1), (1, 2)].map(can_join), [true; 2]);
-        assert_eq!([(0, 2), (1, 0)].map(can_join), [false; 2]);
+        let can_join =
+            |run| can_join_predecessor(&messages(&encrypted(run)), 2, &traffic.joined_records);
+        assert_eq!(traffic.messages[0].records, 5);
+        assert_eq!(["1|2", "2|3", "12|37", "234|5"].map(can_join), [true; 4]);
+        assert_eq!(["1|3", "2|1", "72|3", "7234|5"].map(can_join), [false; 4]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! Intact data is not enough for a pass: it is also intact if the second copy found the lock held and did nothing.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
 use super::{
     calibration::Calibration,
@@ -200,7 +200,7 @@ pub(super) fn data(
 pub(super) struct Overlap {
     /// The ways to find it. Each takes one run.
     pub(super) aims: Vec<Aim>,
-    /// Its number among the messages of another job. `None` for a copy of the same job.
+    /// Its number among the messages of another job, if it is the first of its kind. A pass may need only those.
     pub(super) successor_message: Option<usize>,
 }
 
@@ -218,7 +218,7 @@ impl Overlap {
 /// Where to hold the second copy, so that the first resumes between its read and its write. `trial` is the point's plain one.
 /// `None` if the point needs no overlap.
 ///
-/// A copy of the same job is held at the same message. Another job is held at each of its distinct messages.
+/// A copy of the same job is held at the same message. Another job is held at the first and the last of each kind.
 pub(super) fn overlaps(
     trial: &Trial,
     point: usize,
@@ -248,19 +248,31 @@ pub(super) fn overlaps(
         return Some(Vec::from_iter(aim.map(|aim| Overlap::new(aim, None, None))));
     }
 
-    let mut seen = HashSet::new();
-    let distinct = (1..)
-        .zip(&second)
-        .filter(|(_, marks)| seen.insert(marks.key()));
-    let overlap = |(number, _): (usize, _)| {
+    let overlap = |(number, is_first): (usize, bool)| {
         // Only one run has sent these words, so one of them may be random.
         Some(Overlap::new(
             Aim::counterpart(&second, number, &second, &second)?,
             Aim::by_length(&second, number),
-            Some(number),
+            is_first.then_some(number),
         ))
     };
-    Some(distinct.filter_map(overlap).collect())
+    let ends = ends_of_kinds(trial.second.messages());
+    Some(ends.into_iter().filter_map(overlap).collect())
+}
+
+/// The numbers of the first and the last message of each kind, and whether each is the first.
+///
+/// A read and a write can look alike, so the predecessor on the connection is part of the kind.
+fn ends_of_kinds(messages: &[Message]) -> BTreeMap<usize, bool> {
+    let key = |number: usize| messages[number - 1].marks.key();
+    let mut spans = HashMap::new();
+    for (number, message) in (1..).zip(messages) {
+        let kind = (key(number), message.previous.map(key));
+        spans.entry(kind).or_insert((number, number)).1 = number;
+    }
+
+    let ends = |(first, last)| [(first, true), (last, first == last)];
+    spans.into_values().flat_map(ends).collect()
 }
 
 /// Whether message `number` of another job may be a write, and no stall at the messages in `held` has held it back.
@@ -394,6 +406,14 @@ pub(super) fn points(pattern: &str) -> Points {
 mod tests {
     use super::*;
     use crate::relay::messages;
+
+    #[test]
+    fn another_job_is_held_at_the_first_and_the_last_message_of_each_kind() {
+        let ends = |run| Vec::from_iter(ends_of_kinds(&messages(run)));
+
+        assert_eq!(ends("lock|#1|#2"), [(1, true), (2, true), (3, true)]);
+        assert_eq!(ends("#1|#2|#3|#4"), [(1, true), (2, true), (4, false)]);
+    }
 
     #[test]
     fn a_pipelined_write_of_another_job_is_tried_only_if_its_predecessor_was_held() {
