@@ -56,21 +56,12 @@ impl LatestRecords {
         let lengths: Vec<_> = record_lengths(data.get(end..).unwrap_or_default()).collect();
 
         for &length in &lengths {
-            self.push(length);
+            self.lengths.rotate_right(1);
+            self.lengths[0] = Some(length);
             end += HEADER_BYTES + length;
         }
         self.missing_bytes = end.saturating_sub(data.len());
         lengths
-    }
-
-    pub(super) fn push(&mut self, length: usize) {
-        self.lengths.rotate_right(1);
-        self.lengths[0] = Some(length);
-    }
-
-    /// The lengths of only the latest `count` records.
-    pub(super) fn latest(&self, count: usize) -> [Option<usize>; KEPT_RECORDS] {
-        std::array::from_fn(|index| self.lengths[index].filter(|_| index < count))
     }
 }
 

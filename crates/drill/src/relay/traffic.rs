@@ -11,7 +11,7 @@ use std::{
 
 use super::{
     landmark::Marks,
-    tls::{self, KEPT_RECORDS, LatestRecords},
+    tls::{self, LatestRecords},
     words::{Vocabulary, looks_like_a_write},
 };
 
@@ -38,8 +38,8 @@ pub(crate) struct Message {
     pub(crate) preview: Vec<u8>,
     /// The length of the data that began it or, under TLS, of its first record's content.
     pub(super) length: usize,
-    /// The number of TLS records that have begun in it.
-    records: usize,
+    /// The lengths of the TLS records that have begun in it.
+    records: Vec<usize>,
     pub(crate) marks: Marks,
     /// The number of the preceding message on its connection.
     pub(crate) previous: Option<usize>,
@@ -90,38 +90,36 @@ fn is_pipelined(messages: &[Message], number: usize) -> bool {
 
     message.previous == Some(number - 1)
         && message.sent_at - previous.sent_at <= MAX_PIPELINE_GAP
-        && (is_unanswered || tls::only_ends_handshake(&previous.preview, previous.records))
+        && (is_unanswered || tls::only_ends_handshake(&previous.preview, previous.records.len()))
 }
 
-/// The series of TLS records that have arrived in one message. Each is a route, the length of its last record, and the
-/// lengths of those before it.
+/// The series of TLS records that have arrived as one message. Each is a route and the records' lengths.
 ///
 /// With HTTP/2, a worker sends without waiting, so chance decides which of its records begin a message.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct JoinedRecords(HashSet<(usize, usize, [Option<usize>; KEPT_RECORDS])>);
+pub(crate) struct JoinedRecords(HashSet<(usize, Vec<usize>)>);
 
 impl JoinedRecords {
-    pub(crate) fn extend(&mut self, other: &Self) {
-        self.0.extend(&other.0);
-    }
-
-    /// Notes that records of these `lengths` have arrived in a message that already had the last `count` of `earlier`.
-    fn add(&mut self, route: usize, mut earlier: LatestRecords, count: usize, lengths: &[usize]) {
-        for (count, &length) in (count..).zip(lengths) {
-            let series = (1..=count.min(KEPT_RECORDS)).map(|count| earlier.latest(count));
-            self.0.extend(series.map(|before| (route, length, before)));
-            earlier.push(length);
-        }
+    pub(crate) fn note(&mut self, messages: &[Message]) {
+        let joined = messages.iter().filter(|message| message.records.len() > 1);
+        self.0
+            .extend(joined.map(|message| (message.route, message.records.clone())));
     }
 
     /// Whether the first record of message `number` has arrived together with all records of its predecessor. The last
     /// of those is not enough, because the worker may have waited for the answer to an earlier one.
     fn has_joined(&self, messages: &[Message], number: usize) -> bool {
         let message = &messages[number - 1];
-        message.previous.is_some_and(|previous| {
-            let count = messages[previous - 1].records;
-            let before = message.previous_records.latest(count);
-            count <= KEPT_RECORDS && self.0.contains(&(message.route, message.length, before))
+        let previous = message
+            .previous
+            .map(|number| &messages[number - 1].records[..]);
+        let (Some(before @ [_, ..]), Some(first)) = (previous, message.records.first()) else {
+            return false;
+        };
+
+        let wanted = [before, &[*first]].concat();
+        self.0.iter().any(|(route, series)| {
+            *route == message.route && series.windows(wanted.len()).any(|part| part == wanted)
         })
     }
 }
@@ -175,7 +173,6 @@ pub(crate) struct Traffic {
     pub(crate) messages: Vec<Message>,
     pub(crate) volume: Volume,
     pub(crate) vocabulary: Vocabulary,
-    pub(crate) joined_records: JoinedRecords,
     /// Whether [`Self::sent`] is needed.
     pub(super) keeps_data: bool,
     /// How often a server has sent data after a request.
@@ -215,13 +212,9 @@ impl Traffic {
         self.volume.requests += usize::from(is_request);
 
         let previous_records = connection.records;
-        let lengths = connection.records.add(data);
-        let continued = connection.latest.filter(|_| !begins_message);
-        let earlier = continued.map_or(0, |number| self.messages[number - 1].records);
-        self.joined_records
-            .add(connection.route, previous_records, earlier, &lengths);
-        if let Some(number) = continued {
-            self.messages[number - 1].records += lengths.len();
+        let records = connection.records.add(data);
+        if let Some(number) = connection.latest.filter(|_| !begins_message) {
+            self.messages[number - 1].records.extend(records);
             return None;
         }
 
@@ -233,7 +226,7 @@ impl Traffic {
             answered_at: None,
             preview: preview.to_vec(),
             length: tls::record_length(data).unwrap_or(data.len()),
-            records: lengths.len(),
+            records,
             marks: Marks::of(connection.route, data.len(), preview),
             previous: connection.latest.replace(self.messages.len() + 1),
             previous_records,
@@ -425,11 +418,12 @@ mod tests {
             traffic.forward(connection, now);
         }
 
-        let can_join =
-            |run| can_join_predecessor(&messages(&encrypted(run)), 2, &traffic.joined_records);
-        assert_eq!(traffic.messages[0].records, 5);
-        assert_eq!(["1|2", "2|3", "12|37", "234|5"].map(can_join), [true; 4]);
-        assert_eq!(["1|3", "2|1", "72|3", "7234|5"].map(can_join), [false; 4]);
+        let mut joined = JoinedRecords::default();
+        joined.note(&traffic.messages);
+
+        let can_join = |run| can_join_predecessor(&messages(&encrypted(run)), 2, &joined);
+        assert_eq!(["1|2", "2|3", "12|37", "1234|5"].map(can_join), [true; 4]);
+        assert_eq!(["1|3", "2|1", "72|3", "x|2"].map(can_join), [false; 4]);
     }
 
     #[test]

@@ -200,17 +200,20 @@ pub(super) fn data(
 pub(super) struct Overlap {
     /// The ways to find it. Each takes one run.
     pub(super) aims: Vec<Aim>,
-    /// Its number among the messages of another job, if it is the first of its kind. A pass may need only those.
-    pub(super) successor_message: Option<usize>,
+    /// Its number in the plain trial.
+    pub(super) number: usize,
+    /// Whether a pass needs it if it may be a write.
+    pub(super) is_needed: bool,
 }
 
 impl Overlap {
     /// It tries `aim` twice, because messages that arrive together in one run arrive apart in the next.
-    fn new(aim: Aim, fallback: Option<Aim>, successor_message: Option<usize>) -> Self {
+    fn new(aim: Aim, fallback: Option<Aim>, number: usize, is_needed: bool) -> Self {
         let aims = [aim.clone(), aim].into_iter().chain(fallback).collect();
         Self {
             aims,
-            successor_message,
+            number,
+            is_needed,
         }
     }
 }
@@ -245,7 +248,9 @@ pub(super) fn overlaps(
             &marks(&calibration.messages),
             &second,
         );
-        return Some(Vec::from_iter(aim.map(|aim| Overlap::new(aim, None, None))));
+        return Some(Vec::from_iter(
+            aim.map(|aim| Overlap::new(aim, None, trial.held, false)),
+        ));
     }
 
     let overlap = |(number, is_first): (usize, bool)| {
@@ -253,7 +258,8 @@ pub(super) fn overlaps(
         Some(Overlap::new(
             Aim::counterpart(&second, number, &second, &second)?,
             Aim::by_length(&second, number),
-            is_first.then_some(number),
+            number,
+            is_first,
         ))
     };
     let ends = ends_of_kinds(trial.second.messages());

@@ -303,9 +303,7 @@ impl Sweep<'_, '_> {
             }
 
             for run in [&trial.first, &trial.second] {
-                self.evidence
-                    .joined_records
-                    .extend(&run.traffic.joined_records);
+                self.evidence.joined_records.note(&run.traffic.messages);
             }
 
             let takeover =
@@ -350,15 +348,13 @@ impl Sweep<'_, '_> {
         let mut held = Vec::new();
         for second in seconds {
             let Some(trial) = self.overlapping_trial(target, second.aims).await? else {
-                self.evidence.has_missed_an_overlap |=
-                    second.successor_message.is_some_and(|number| {
-                        let joined = &self.evidence.joined_records;
-                        judge::is_untried_write(plain.second.messages(), number, &held, joined)
-                    });
+                let (messages, joined) = (plain.second.messages(), &self.evidence.joined_records);
+                self.evidence.has_missed_an_overlap |= second.is_needed
+                    && judge::is_untried_write(messages, second.number, &held, joined);
                 continue;
             };
 
-            held.extend(second.successor_message);
+            held.push(second.number);
             result.overlapped = true;
             if self
                 .judge(result.point, &trial, Takeover::Complete, Some(&plain.data))
