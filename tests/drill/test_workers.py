@@ -114,7 +114,8 @@ def test_a_sample_needs_the_writes_that_it_knows(rig: Rig) -> None:
 
 
 @pytest.mark.parametrize(
-    ("worker", "expected", "is_found"), [("Grows", "Passed", True), ("GrowsUnfenced", "Failed", True), ("GrowsBehindAReadUnfenced", "Failed", False)]
+    ("worker", "expected", "is_found"),
+    [("Grows", "Passed", True), ("GrowsAndShifts", "Passed", True), ("GrowsUnfenced", "Failed", True), ("GrowsBehindAReadUnfenced", "Failed", False)],
 )
 def test_no_other_message_stands_in_for_an_encrypted_one(worker: str, expected: str, is_found: bool, rig_on: Callable[[str], Rig]) -> None:
     """If the calibration's last message is not found again, the drill tries its new form as a further point."""

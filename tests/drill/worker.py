@@ -246,6 +246,16 @@ class GrowsBehindAReadUnfenced(GrowsUnfenced):
     asks_again = True
 
 
+class GrowsAndShifts(Grows):
+    """Correct. After four runs, the write also comes one message later, as if two records no longer arrived together."""
+
+    def save(self) -> bool:
+        is_saved = super().save()
+        for _ in range(2 if self.epoch > 4 else 1):
+            self.store.call("ping")
+        return is_saved
+
+
 class Daemon(NoComparison):
     """Never exits."""
 

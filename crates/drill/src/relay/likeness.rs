@@ -1,6 +1,6 @@
 //! Decides whether a message of a later run is a given message of the calibration. Pure.
 //!
-//! An [`Aim`](super::Aim) can hit another message, because it only counts. A stall there shows nothing about the
+//! An [`Aim`] can hit another message, because it only counts. A stall there shows nothing about the
 //! intended message, which may be the one that does harm.
 
 use std::{
@@ -9,6 +9,7 @@ use std::{
 };
 
 use super::{
+    landmark::Aim,
     tls::{KEPT_RECORDS, is_encrypted},
     traffic::Message,
     words::{hash, words},
@@ -20,6 +21,9 @@ const LENGTH_TOLERANCE: usize = 8;
 const PREDECESSORS: usize = KEPT_RECORDS;
 /// One different message in a dialogue weighs more than slightly different lengths of all its messages.
 const MISMATCH: usize = PREDECESSORS + 2;
+
+/// By how many places a message is expected to move when the TLS records before it are grouped differently.
+const MAX_SHIFT: usize = 2;
 
 /// The hashes of a message's words.
 fn words_of(message: &Message) -> Vec<u64> {
@@ -185,6 +189,17 @@ impl Patterns {
         })
     }
 
+    /// Aims at each message near `number` in turn, if that one has no words and a steady length.
+    ///
+    /// For a message whose length varies, [`Self::ends_at`] would also accept a neighbour whose length varies.
+    pub(crate) fn aim_around(&self, number: usize) -> Option<Aim> {
+        let target = self.run.get(number - 1)?;
+        let near = number.saturating_sub(MAX_SHIFT)..=number + MAX_SHIFT;
+
+        (target.words.is_empty() && self.has_steady_length(target.outline))
+            .then(|| Aim::Numbers(near.collect()))
+    }
+
     /// Whether the last of `messages` is the calibration's message `number`. Any message passes for a number that the
     /// calibration lacks.
     pub(crate) fn ends_at(&self, number: usize, messages: &[Message]) -> bool {
@@ -298,6 +313,20 @@ mod tests {
         assert!(!ends_at(4, "log 7 qxzw|log 8"));
         assert!(!ends_at(5, "log 7"));
         assert!(!ends_at(6, "ping"));
+    }
+
+    #[test]
+    fn only_a_message_of_a_steady_length_without_words_is_sought_near_its_number() {
+        let run = |length| messages(&format!("ping|{}|#1", "#".repeat(length)));
+        let patterns = Patterns::new(&run(300), &run(350));
+
+        assert_eq!(
+            patterns.aim_around(3),
+            Some(Aim::Numbers((1..=5).collect()))
+        );
+        for number in [1, 2, 4] {
+            assert_eq!(patterns.aim_around(number), None, "{number}");
+        }
     }
 
     #[test]

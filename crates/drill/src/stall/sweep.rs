@@ -223,7 +223,11 @@ impl Sweep<'_, '_> {
             } if point > self.calibration.messages.len() => {
                 vec![Aim::Fingerprint(fingerprint)]
             }
-            _ => self.calibration.landmarks.aims(point),
+            _ => {
+                let mut aims = self.calibration.landmarks.aims(point);
+                aims.extend(self.calibration.patterns.aim_around(point));
+                aims
+            }
         };
         Target { point, aims }
     }
