@@ -30,9 +30,12 @@ async fn apply_fixes(lab: &Lab, server: &Server, db: &Db, expected: &[&str]) {
             }
         })
         .await;
+
+    // An event may abbreviate the problems of a proof that ran between two fixes.
     let status = lab.fencedlock(&["status", "a"]);
+    let before_events = status.split("\nEvents:").next().unwrap();
     assert!(
-        !status.contains(" more)") && !status.contains("Conditions:"),
+        !before_events.contains(" more)") && !status.contains("Conditions:"),
         "{status}"
     );
     let path = format!(
