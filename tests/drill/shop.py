@@ -68,14 +68,24 @@ def recount_in_equal_lengths() -> None:
     redis.call("set", TOTAL, redis.call("getrange", ORDERS, 0, 9), "keepttl")
 
 
+def random_word(length: int) -> str:
+    return "".join(random.choices("ghijklmnopqrstuvwxyz", k=length))
+
+
 def recount_with_a_token(length: int = 6) -> None:
     """Its write has a random word."""
-    token = "".join(random.choices("ghijklmnopqrstuvwxyz", k=length))
-    redis.call("eval", f"--{token}\nredis.call('set', KEYS[1], ARGV[1]) return 1", 1, TOTAL, number(ORDERS))
+    redis.call("eval", f"--{random_word(length)}\nredis.call('set', KEYS[1], ARGV[1]) return 1", 1, TOTAL, number(ORDERS))
 
 
 def recount_with_a_growing_token() -> None:
     recount_with_a_token(6 + int(redis.call("incr", EPOCH)))
+
+
+def recount_behind_more_reads() -> None:
+    """Its write grows, and comes later in each run, so that a read has its former place."""
+    for _ in range(5 * number(EPOCH)):
+        number(ORDERS)
+    recount_with_a_growing_token()
 
 
 def pay() -> None:
@@ -113,7 +123,7 @@ def two_claims_fenced() -> None:
 
 def random_names_fenced() -> None:
     for _ in range(100):
-        redis.call("hset", f"{JOB}:rows", "".join(random.choices("ghijklmnop", k=12)), 1)
+        redis.call("hset", f"{JOB}:rows", random_word(12), 1)
     pay_fenced()
 
 
@@ -129,18 +139,28 @@ def dequeue() -> None:
         as_owner("incr", PAYMENTS)
 
 
-def highest_epoch(activates: bool = False) -> None:
+def highest_epoch(activates: bool = False, comment: str = "") -> None:
     """The store keeps the highest epoch, but learns of a new owner only from its write."""
     epoch = int(redis.call("eval", "if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('incr', KEYS[2])", 2, LOCK, EPOCH, OWNER))
     raise_fence = "if tonumber(ARGV[1]) < tonumber(redis.call('get', KEYS[1]) or 0) then return 0 end redis.call('set', KEYS[1], ARGV[1])"
     if epoch and activates:
         redis.call("eval", f"{raise_fence} return 1", 1, FENCE, epoch)
     if epoch and not number(PAYMENTS):
-        redis.call("eval", f"{raise_fence} return redis.call('incr', KEYS[2])", 2, FENCE, PAYMENTS, epoch)
+        redis.call("eval", f"--{comment}\n{raise_fence} return redis.call('incr', KEYS[2])", 2, FENCE, PAYMENTS, epoch)
 
 
 def highest_epoch_fenced() -> None:
     highest_epoch(activates=True)
+
+
+def dated(activates: bool = False) -> None:
+    """Its write has a word that both copies share until the next reset, like the bytes of a timestamp in a binary protocol."""
+    redis.call("set", CLAIM, random_word(8), "nx")
+    highest_epoch(activates, redis.call("get", CLAIM))
+
+
+def dated_fenced() -> None:
+    dated(activates=True)
 
 
 def batch(payment: object = pay) -> None:

@@ -100,6 +100,11 @@ def test_an_epoch_that_is_activated_late_shows_when_the_copies_overlap(test: str
     assert outcome(report) == "Passed" and any(point["overlapped"] for point in report["points"])
 
 
+@pytest.mark.parametrize(("job", "expected"), [("dated", "Failed"), ("dated_fenced", "Passed")])
+def test_the_second_copy_is_held_at_a_write_whose_words_differ_in_each_trial(job: str, expected: str, shop: Shop) -> None:
+    assert outcome(shop.drill(job)) == expected
+
+
 def test_writes_are_tried_first_and_a_failure_ends_the_drill(shop: Shop) -> None:
     report = shop.drill("batch")
     assert [point["point"] for point in report["points"]] == [report["failure"]["point"]] == [103]
@@ -151,7 +156,8 @@ def test_a_job_is_stalled_against_another_that_takes_its_lock(job: str, expected
     [
         ("quick_order", "recount_with_a_token", "Failed"),
         ("quick_order_fenced", "recount_with_a_token", "Passed"),
-        ("quick_order", "recount_with_a_growing_token", "NoOverlap"),
+        ("quick_order", "recount_with_a_growing_token", "Failed"),
+        ("quick_order_fenced", "recount_behind_more_reads", "NoOverlap"),
     ],
 )
 def test_a_successor_is_held_at_a_write_that_has_a_random_word(job: str, successor: str, expected: str, shop: Shop) -> None:

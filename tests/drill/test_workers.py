@@ -59,8 +59,8 @@ def test_a_correct_worker_passes_at_every_point(worker: str, store: str, rig_on:
         report = rig.drill(worker, patience="3s")
 
     assert outcome(report) == "Passed"
-    # Under TLS, a message whose epoch has gained a digit looks like a further one.
-    points = report["points"][: report["messages"]] if store == "redis_with_tls" else report["points"]
+    # A message looks like a further one if its epoch gains a digit under TLS, or if the bytes of MongoDB's time spell a word.
+    points = report["points"][: report["messages"]] if store in ("redis_with_tls", "mongodb") else report["points"]
     assert [point["point"] for point in points] == list(range(1, report["messages"] + 1))
     takeovers = {point.get("takeover") for point in report["points"]}
     assert ("Waited" in takeovers) == (worker == "Transaction" and store != "mongodb")
@@ -115,7 +115,13 @@ def test_a_sample_needs_the_writes_that_it_knows(rig: Rig) -> None:
 
 @pytest.mark.parametrize(
     ("worker", "expected", "is_found"),
-    [("Grows", "Passed", True), ("GrowsAndShifts", "Passed", True), ("GrowsUnfenced", "Failed", True), ("GrowsBehindAReadUnfenced", "Failed", False)],
+    [
+        ("Grows", "Passed", True),
+        ("GrowsUnfenced", "Failed", True),
+        ("GrowsAndShifts", "Passed", True),
+        ("GrowsAndShiftsUnfenced", "Failed", True),
+        ("GrowsBehindAReadUnfenced", "Failed", False),
+    ],
 )
 def test_no_other_message_stands_in_for_an_encrypted_one(worker: str, expected: str, is_found: bool, rig_on: Callable[[str], Rig]) -> None:
     """If the calibration's last message is not found again, the drill tries its new form as a further point."""

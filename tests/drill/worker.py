@@ -250,10 +250,14 @@ class GrowsAndShifts(Grows):
     """Correct. After four runs, the write also comes one message later, as if two records no longer arrived together."""
 
     def save(self) -> bool:
-        is_saved = super().save()
-        for _ in range(2 if self.epoch > 4 else 1):
-            self.store.call("ping")
-        return is_saved
+        reads = range(2 if self.epoch > 4 else 1)
+        return super().save() and all(self.store.read(REPORT)[0] <= self.epoch for _ in reads)
+
+
+class GrowsAndShiftsUnfenced(GrowsAndShifts):
+    """Only a stall at the write itself does harm."""
+
+    condition = "true"
 
 
 class Daemon(NoComparison):

@@ -93,55 +93,6 @@ pub(crate) enum Aim {
 impl Aim {
     pub(crate) const NOTHING: Self = Self::Numbers(BTreeSet::new());
 
-    /// Aims at the message of `successor` that corresponds to message `number` of `run`, which goes on as `whole` does.
-    ///
-    /// It counts from the end, because a successor may skip the items that are done.
-    pub(crate) fn counterpart(
-        run: &[Marks],
-        number: usize,
-        whole: &[Marks],
-        successor: &[Marks],
-    ) -> Option<Self> {
-        let count = |marks: &[Marks], mark| {
-            marks
-                .iter()
-                .filter(|marks| marks.all().any(|own| own == mark))
-                .count()
-        };
-        let mark = run
-            .get(number - 1)?
-            .all()
-            .find(|mark| count(successor, *mark) > 0)?;
-
-        let later = count(whole, mark).saturating_sub(count(&run[..number], mark));
-        let occurrence = count(successor, mark).saturating_sub(later).max(1);
-        Some(Self::After {
-            landmark: Landmark { mark, occurrence },
-            distance: 0,
-        })
-    }
-
-    /// Aims at message `number` of `run` by its least specific mark, which is a length.
-    pub(crate) fn by_length(run: &[Marks], number: usize) -> Option<Self> {
-        let mark = run.get(number - 1)?.all().last()?;
-        let occurrence = run[..number]
-            .iter()
-            .filter(|marks| marks.all().last() == Some(mark))
-            .count();
-        Some(Self::After {
-            landmark: Landmark { mark, occurrence },
-            distance: 0,
-        })
-    }
-
-    /// The number of the message that it holds in a run.
-    pub(crate) fn number_in(mut self, run: &[Marks]) -> Option<usize> {
-        (1..)
-            .zip(run)
-            .find(|(number, marks)| self.hits(*number, **marks))
-            .map(|(number, _)| number)
-    }
-
     /// Whether to hold this message. Call it for each message in order.
     pub(super) fn hits(&mut self, number: usize, marks: Marks) -> bool {
         if let Self::After { landmark, distance } = self
@@ -292,25 +243,6 @@ mod tests {
 
         let apart = format!("ping|ping|{header}|{body}");
         assert_eq!(held(&landmarks, 2, &apart), Some(header));
-    }
-
-    #[test]
-    fn a_successor_is_held_at_the_item_at_which_the_first_copy_stalled() {
-        let whole = marks("lock|get 1|pay 1|get 2|pay 2|get 3|pay 3");
-        let held = |successor: &'static str| {
-            let mut aim = Aim::counterpart(&whole, 5, &whole, &marks(successor))?;
-            let index = (1..)
-                .zip(marks(successor))
-                .position(|(number, marks)| aim.hits(number, marks))?;
-            successor.split('|').nth(index)
-        };
-
-        assert_eq!(held("lock|get 1|get 2|pay 2|get 3|pay 3"), Some("pay 2"));
-        assert_eq!(
-            held("lock|get 1|pay 1|get 2|pay 2|get 3|pay 3"),
-            Some("pay 2")
-        );
-        assert_eq!(held("lock"), None);
     }
 
     #[test]

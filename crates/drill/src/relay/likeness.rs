@@ -9,7 +9,7 @@ use std::{
 };
 
 use super::{
-    landmark::Aim,
+    landmark::{Aim, Landmarks},
     tls::{KEPT_RECORDS, is_encrypted},
     traffic::Message,
     words::{hash, words},
@@ -127,6 +127,16 @@ impl Pattern {
         is_near.then(|| self.words.symmetric_difference(&other.words).count())
     }
 
+    /// How much `other` differs from this message. `None` if it cannot be the same one.
+    fn distance(&self, other: &Self) -> Option<usize> {
+        if !self.words.is_empty() {
+            return self.word_distance(other);
+        }
+        self.outline
+            .has_words_of(other.outline)
+            .then(|| self.dialogue_distance(other))
+    }
+
     /// How much the two messages and their predecessors differ.
     fn dialogue_distance(&self, other: &Self) -> usize {
         let dialogue =
@@ -143,7 +153,7 @@ impl Pattern {
     }
 }
 
-fn outlines(run: &[Pattern]) -> impl Iterator<Item = Outline> {
+fn outlines(run: &[Pattern]) -> impl DoubleEndedIterator<Item = Outline> + ExactSizeIterator {
     run.iter().map(|pattern| pattern.outline)
 }
 
@@ -189,10 +199,17 @@ impl Patterns {
         })
     }
 
+    /// The ways to find message `number`, the most reliable first. Each takes one run.
+    pub(crate) fn aims(&self, number: usize, landmarks: &Landmarks) -> Vec<Aim> {
+        let mut aims = landmarks.aims(number);
+        aims.extend(self.aim_around(number));
+        aims
+    }
+
     /// Aims at each message near `number` in turn, if that one has no words and a steady length.
     ///
     /// For a message whose length varies, [`Self::ends_at`] would also accept a neighbour whose length varies.
-    pub(crate) fn aim_around(&self, number: usize) -> Option<Aim> {
+    fn aim_around(&self, number: usize) -> Option<Aim> {
         let target = self.run.get(number - 1)?;
         let near = number.saturating_sub(MAX_SHIFT)..=number + MAX_SHIFT;
 
@@ -209,15 +226,50 @@ impl Patterns {
             return true;
         };
 
+        let is_same_occurrence = count_matches(earlier, last.outline)
+            == count_matches(&self.run[..number - 1], target.outline);
+        self.can_be(target, last, earlier) && (target.words.is_empty() || is_same_occurrence)
+    }
+
+    /// The number of the message of another whole run that corresponds to message `number`.
+    ///
+    /// It counts repetitions from the end, because a successor may skip the items that are done.
+    pub(crate) fn counterpart(&self, number: usize, messages: &[Message]) -> Option<usize> {
+        let target = self.run.get(number - 1)?;
+        let run = Pattern::of_run(messages, &self.stable);
+        let form = self.form_in(target, &run)?;
+
+        let later = count_matches(&self.run[number..], target.outline);
+        let repetitions = outlines(&run)
+            .enumerate()
+            .filter(|(_, other)| other.matches(form));
+        repetitions
+            .rev()
+            .take(later + 1)
+            .last()
+            .map(|(index, _)| index + 1)
+    }
+
+    /// What `target` looks like in another run. A word of it, or its length, may have changed.
+    fn form_in(&self, target: &Pattern, run: &[Pattern]) -> Option<Outline> {
+        let distance = |index: usize| Some((target.distance(&run[index])?, index));
+        let (_, nearest) = (0..run.len()).filter_map(distance).min()?;
+
+        if self.can_be(target, &run[nearest], &run[..nearest]) {
+            return Some(run[nearest].outline);
+        }
+        outlines(run).find(|other| other.matches(target.outline))
+    }
+
+    /// Whether `message`, which follows `earlier`, is `target` or a repetition of it.
+    fn can_be(&self, target: &Pattern, message: &Pattern, earlier: &[Pattern]) -> bool {
         if target.words.is_empty() {
-            self.has_plausible_length(target.outline, last.outline, earlier)
-                && last.matches_or_has_place_of(target)
-                && self.has_nearest_dialogue(target, last)
+            self.has_plausible_length(target.outline, message.outline, earlier)
+                && message.matches_or_has_place_of(target)
+                && self.has_nearest_dialogue(target, message)
         } else {
-            self.has_nearest_words(target, last)
-                && count_matches(earlier, last.outline)
-                    == count_matches(&self.run[..number - 1], target.outline)
-                && !self.has_length_of_a_namesake(target.outline, last.outline)
+            self.has_nearest_words(target, message)
+                && !self.has_length_of_a_namesake(target.outline, message.outline)
         }
     }
 
@@ -263,14 +315,18 @@ impl Patterns {
             && !outlines(&self.run).any(|own| own.resembles(message))
     }
 
-    /// Whether `message` and its predecessors are at least as near to `target` as to any other similar message.
+    /// Whether `message` and its predecessors are at least as near to `target` as to any other message that can have
+    /// its length.
     fn has_nearest_dialogue(&self, target: &Pattern, message: &Pattern) -> bool {
         let distance = message.dialogue_distance(target);
-        let mut rivals = self
-            .run
-            .iter()
-            .filter(|own| own.outline.resembles(message.outline));
-        rivals.all(|rival| message.dialogue_distance(rival) >= distance)
+        let can_have_its_length = |rival: Outline| {
+            rival.resembles(message.outline)
+                || rival.has_words_of(message.outline) && !self.has_steady_length(rival)
+        };
+
+        !self.run.iter().any(|rival| {
+            message.dialogue_distance(rival) < distance && can_have_its_length(rival.outline)
+        })
     }
 }
 
@@ -339,6 +395,36 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_successor_is_held_at_the_item_at_which_the_first_copy_stalled() {
+        let whole = messages("lock|get 1|pay 1|get 2|pay 2|get 3|pay 3");
+        let counterpart = |run| Patterns::new(&whole, &whole).counterpart(5, &messages(run));
+
+        assert_eq!(counterpart("lock|get 1|get 2|pay 2|get 3|pay 3"), Some(4));
+        assert_eq!(
+            counterpart("lock|get 1|pay 1|get 2|pay 2|get 3|pay 3"),
+            Some(5)
+        );
+        assert_eq!(
+            counterpart("lock|get 1|get 2|pay 2|get 3|pay 3 qxzw"),
+            Some(4)
+        );
+        assert_eq!(counterpart("lock|get 1|get 2|get 3|pay 3"), Some(5));
+        assert_eq!(counterpart("lock|get 1"), None);
+    }
+
+    #[test]
+    fn a_counterpart_may_lack_a_word_that_the_calibration_took_for_stable() {
+        let run = messages("find report kjv|commit transaction kjv");
+        let counterpart = |other| Patterns::new(&run, &run).counterpart(2, &messages(other));
+
+        assert_eq!(
+            counterpart("ping|find report|commit transaction|ping"),
+            Some(3)
+        );
+        assert_eq!(counterpart("find report|abort transaction"), None);
+    }
+
     /// Messages without words. Each number stands for a message of that length.
     fn of_lengths(run: &str) -> Vec<Message> {
         let expand = |text: &str| {
@@ -389,6 +475,30 @@ mod tests {
 
         let [with_ping, without] = ["200|59|30|70", "200|59|70"].map(of_lengths);
         assert!(!Patterns::new(&with_ping, &without).is_in_other_run(3));
+    }
+
+    #[test]
+    fn one_message_whose_length_varies_does_not_pass_for_another() {
+        let calibration = ["20|59|300|90|59|600", "20|59|400|90|59|700"];
+
+        assert!(ends_at_last(calibration, "20|59|500|90|59|800"));
+        assert!(!ends_at_last(calibration, "20|59|500"));
+    }
+
+    #[test]
+    fn a_counterpart_without_words_may_have_another_length() {
+        let counterpart = |[own, other]: [&str; 2], run| {
+            Patterns::new(&of_lengths(own), &of_lengths(other)).counterpart(3, &of_lengths(run))
+        };
+        let (steady, varying) = (["20|59|300|90"; 2], ["20|59|300|90", "20|59|400|90"]);
+
+        assert_eq!(counterpart(steady, "2:40|20|59|301|90"), Some(4));
+        assert_eq!(counterpart(varying, "2:40|20|59|500|90"), Some(4));
+        assert_eq!(counterpart(steady, "20|59|500|90"), None);
+        assert_eq!(counterpart(varying, "20|59|90"), None);
+
+        let neighbours = ["20|120|121"; 2];
+        assert_eq!(counterpart(neighbours, "20|121|122"), Some(3));
     }
 
     #[test]

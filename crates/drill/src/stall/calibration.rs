@@ -33,6 +33,8 @@ pub(super) struct Calibration {
     pub(super) vocabulary: Vocabulary,
     /// The messages of further undisturbed runs.
     pub(super) other_runs: Vec<Vec<Message>>,
+    /// The messages of an undisturbed run of `--successor`, if there is one.
+    pub(super) successor_run: Option<Vec<Message>>,
     /// The words that the second copy sends whenever it does its work.
     pub(super) work_words: Vocabulary,
     /// The words that it sends to find out that no work is left.
@@ -132,6 +134,7 @@ pub(super) async fn calibrate(stage: &mut Stage<'_>) -> Result<Calibration, Inco
         writes,
         vocabulary: measured.run.traffic.vocabulary.clone(),
         other_runs: watched.iter().map(|run| run.messages().to_vec()).collect(),
+        successor_run: None,
         idle_words: work_words.shared_with(&repeated.run.traffic.vocabulary),
         words_of_work_only: work_words.without(&repeated.run.traffic.vocabulary),
         work_words,
@@ -168,6 +171,7 @@ async fn calibrate_successor(
     let afterwards = rehearse(stage, Job::Successor, Goal::default()).await?;
     check_run(stage.plan, Job::Successor, &afterwards)?;
 
+    calibration.successor_run = Some(again.run.messages().to_vec());
     calibration.work_words = alone.words_shared_with(&again);
     calibration.idle_words = calibration
         .work_words

@@ -17,7 +17,7 @@ use crate::{
     inconclusive::{Inconclusive, Reason},
     process::{Process, describe_exit},
     relay::{
-        HeldMessage, Message, Relay, Traffic,
+        HeldMessage, Message, Patterns, Relay, Traffic,
         sockets::{self, PeerWatch},
     },
 };
@@ -235,6 +235,22 @@ impl<'a> WorkerCopy<'a> {
             Step::Held(message) => Ok(Some(message)),
             Step::Done | Step::Unfinished => Ok(None),
         }
+    }
+
+    /// Returns `message` if it is the one that has `number` in `patterns`. Otherwise delivers it, and resumes the copy.
+    pub(super) fn hold_only(
+        &mut self,
+        message: HeldMessage,
+        patterns: &Patterns,
+        number: usize,
+    ) -> Option<HeldMessage> {
+        if patterns.ends_at(number, &self.relay.traffic().messages[..message.number]) {
+            return Some(message);
+        }
+
+        message.deliver();
+        self.resume();
+        None
     }
 
     fn is_quiet(&self) -> bool {

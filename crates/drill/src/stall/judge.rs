@@ -11,10 +11,7 @@ use super::{
     report::{Data, PointReport, Takeover},
     trial::{Second, Trial},
 };
-use crate::{
-    data::{DataResult, DataTest, Observation},
-    relay::{Aim, JoinedRecords, Message, carriers, marks},
-};
+use crate::data::{DataResult, DataTest, Observation};
 
 /// The tried points, by number.
 pub(super) type Points = BTreeMap<usize, PointReport>;
@@ -196,102 +193,6 @@ pub(super) fn data(
     }
 }
 
-/// A message at which to hold the second copy.
-pub(super) struct Overlap {
-    /// The ways to find it. Each takes one run.
-    pub(super) aims: Vec<Aim>,
-    /// Its number in the plain trial.
-    pub(super) number: usize,
-    /// Whether a pass needs it if it may be a write.
-    pub(super) is_needed: bool,
-}
-
-impl Overlap {
-    /// It tries `aim` twice, because messages that arrive together in one run arrive apart in the next.
-    fn new(aim: Aim, fallback: Option<Aim>, number: usize, is_needed: bool) -> Self {
-        let aims = [aim.clone(), aim].into_iter().chain(fallback).collect();
-        Self {
-            aims,
-            number,
-            is_needed,
-        }
-    }
-}
-
-/// Where to hold the second copy, so that the first resumes between its read and its write. `trial` is the point's plain one.
-/// `None` if the point needs no overlap.
-///
-/// A copy of the same job is held at the same message. Another job is held at the first and the last of each kind.
-pub(super) fn overlaps(
-    trial: &Trial,
-    point: usize,
-    calibration: &Calibration,
-    plan: &Plan,
-) -> Option<Vec<Overlap>> {
-    // Until then, the worker sends only what it also sends without work, and repeating that has done no harm.
-    let first_work = (1..).zip(&calibration.messages).find(|(number, message)| {
-        calibration.is_work(message) || calibration.writes.contains(number)
-    });
-    let skips_finished_work = calibration
-        .messages
-        .iter()
-        .any(|message| calibration.is_work(message));
-    if skips_finished_work && first_work.is_some_and(|(number, _)| point < number) {
-        return None;
-    }
-
-    let second = marks(trial.second.messages());
-    if plan.setup.successor.is_none() {
-        let aim = Aim::counterpart(
-            &marks(&trial.first.traffic.messages),
-            trial.held,
-            &marks(&calibration.messages),
-            &second,
-        );
-        return Some(Vec::from_iter(
-            aim.map(|aim| Overlap::new(aim, None, trial.held, false)),
-        ));
-    }
-
-    let overlap = |(number, is_first): (usize, bool)| {
-        // Only one run has sent these words, so one of them may be random.
-        Some(Overlap::new(
-            Aim::counterpart(&second, number, &second, &second)?,
-            Aim::by_length(&second, number),
-            number,
-            is_first,
-        ))
-    };
-    let ends = ends_of_kinds(trial.second.messages());
-    Some(ends.into_iter().filter_map(overlap).collect())
-}
-
-/// The numbers of the first and the last message of each kind, and whether each is the first.
-///
-/// A read and a write can look alike, so the predecessor on the connection is part of the kind.
-fn ends_of_kinds(messages: &[Message]) -> BTreeMap<usize, bool> {
-    let key = |number: usize| messages[number - 1].marks.key();
-    let mut spans = HashMap::new();
-    for (number, message) in (1..).zip(messages) {
-        let kind = (key(number), message.previous.map(key));
-        spans.entry(kind).or_insert((number, number)).1 = number;
-    }
-
-    let ends = |(first, last)| [(first, true), (last, first == last)];
-    spans.into_values().flat_map(ends).collect()
-}
-
-/// Whether message `number` of another job may be a write, and no stall at the messages in `held` has held it back.
-pub(super) fn is_untried_write(
-    messages: &[Message],
-    number: usize,
-    held: &[usize],
-    joined: &JoinedRecords,
-) -> bool {
-    messages[number - 1].may_be_a_write()
-        && !carriers(messages, number, joined).any(|carrier| held.contains(&carrier))
-}
-
 fn last_failure(points: &Points) -> Option<usize> {
     let mut points = points.values().rev();
     points
@@ -411,30 +312,6 @@ pub(super) fn points(pattern: &str) -> Points {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::relay::messages;
-
-    #[test]
-    fn another_job_is_held_at_the_first_and_the_last_message_of_each_kind() {
-        let ends = |run| Vec::from_iter(ends_of_kinds(&messages(run)));
-
-        assert_eq!(ends("lock|#1|#2"), [(1, true), (2, true), (3, true)]);
-        assert_eq!(ends("#1|#2|#3|#4"), [(1, true), (2, true), (4, false)]);
-    }
-
-    #[test]
-    fn a_pipelined_write_of_another_job_is_tried_only_if_its_predecessor_was_held() {
-        let is_untried = |run, held: &[usize]| {
-            is_untried_write(&messages(run), 3, held, &JoinedRecords::default())
-        };
-
-        assert!(!is_untried("begin&select&update", &[1]));
-        assert!(!is_untried("begin|select&update", &[2]));
-        assert!(!is_untried("begin|select|select", &[]));
-
-        assert!(is_untried("begin&select&update", &[]));
-        assert!(is_untried("begin|select&update", &[1]));
-        assert!(is_untried("begin|select|update", &[1, 2]));
-    }
 
     #[test]
     fn a_point_that_was_not_found_neither_confirms_nor_excuses_a_failure() {

@@ -8,6 +8,7 @@ mod copy;
 pub mod html;
 mod judge;
 mod missing;
+mod overlap;
 mod pace;
 mod pauses;
 mod plan;

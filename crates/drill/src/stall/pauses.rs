@@ -9,7 +9,7 @@ use super::{
 use crate::{
     data::Observation,
     inconclusive::{Inconclusive, Reason},
-    relay::{Aim, Message, marks},
+    relay::{Aim, Message, Patterns},
 };
 
 /// The number of pauses between messages that one run watches.
@@ -40,10 +40,8 @@ pub(super) async fn find_writes(
     while let Some(span) = next.take().filter(|_| runs.len() < MAX_RUNS) {
         let (looks, run) = watch(stage, &span).await?;
         // The numbers of this run may differ from those of `messages`.
-        let (own, measured) = (marks(&run.traffic.messages), marks(messages));
-        let in_measured = |number: usize| {
-            Aim::counterpart(&own, number.max(1), &own, &measured)?.number_in(&measured)
-        };
+        let patterns = Patterns::new(&run.traffic.messages, messages);
+        let in_measured = |number: usize| patterns.counterpart(number.max(1), messages);
         runs.push(run);
 
         for [before, after] in looks

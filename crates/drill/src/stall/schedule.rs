@@ -1,6 +1,9 @@
 //! Decides which points to try, and in which order. Pure.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    hash::Hash,
+};
 
 use super::{calibration::Calibration, plan::Selection};
 use crate::relay::{Aim, Message};
@@ -29,23 +32,34 @@ pub(super) fn ranks(calibration: &Calibration) -> Vec<Rank> {
         Some((mark(number)?, message.previous.and_then(mark)))
     };
     let kinds: Vec<_> = (1..).zip(&calibration.messages).map(kind).collect();
+    let spans = spans(&kinds);
 
-    let mut spans = HashMap::new();
-    for (index, kind) in kinds.iter().enumerate() {
-        spans.entry(kind).or_insert((index, index)).1 = index;
-    }
-
-    let rank = |(index, message): (usize, &Message)| {
-        let (first, last) = kinds[index].map_or((index, index), |_| spans[&kinds[index]]);
-        match index {
-            _ if calibration.writes.contains(&(index + 1)) => Rank::ChangesData,
-            _ if index == first && message.looks_like_a_write() => Rank::FirstWrite,
-            _ if index == first => Rank::First,
-            _ if index == last => Rank::Last,
+    let rank = |((number, message), kind): ((usize, &Message), &Option<_>)| {
+        let (first, last) = kind.map_or((number, number), |_| spans[kind]);
+        match number {
+            _ if calibration.writes.contains(&number) => Rank::ChangesData,
+            _ if number == first && message.looks_like_a_write() => Rank::FirstWrite,
+            _ if number == first => Rank::First,
+            _ if number == last => Rank::Last,
             _ => Rank::Repetition,
         }
     };
-    calibration.messages.iter().enumerate().map(rank).collect()
+    (1..)
+        .zip(&calibration.messages)
+        .zip(&kinds)
+        .map(rank)
+        .collect()
+}
+
+/// The numbers of the first and the last message of each kind. `kinds` has the kind of each message of a run.
+pub(super) fn spans<K: Eq + Hash>(
+    kinds: impl IntoIterator<Item = K>,
+) -> HashMap<K, (usize, usize)> {
+    let mut spans = HashMap::new();
+    for (number, kind) in (1..).zip(kinds) {
+        spans.entry(kind).or_insert((number, number)).1 = number;
+    }
+    spans
 }
 
 /// The points to try.

@@ -13,6 +13,7 @@ use super::{
     calibration::{Calibration, calibrate, check_for_drift},
     judge::{self, Judgement, Points},
     missing::{self, Evidence},
+    overlap::{self, Overlaps},
     plan::{Plan, Selection},
     report::{Data, Failure, Outcome, PointReport, StallReport, Takeover},
     schedule::{self, LaterMessages, Schedule},
@@ -223,11 +224,10 @@ impl Sweep<'_, '_> {
             } if point > self.calibration.messages.len() => {
                 vec![Aim::Fingerprint(fingerprint)]
             }
-            _ => {
-                let mut aims = self.calibration.landmarks.aims(point);
-                aims.extend(self.calibration.patterns.aim_around(point));
-                aims
-            }
+            _ => self
+                .calibration
+                .patterns
+                .aims(point, &self.calibration.landmarks),
         };
         Target { point, aims }
     }
@@ -235,7 +235,7 @@ impl Sweep<'_, '_> {
     async fn trial(
         &mut self,
         target: &Target,
-        scenario: &Scenario,
+        scenario: &Scenario<'_>,
     ) -> Result<Option<Trial>, Inconclusive> {
         Box::pin(trial::run(self.stage, self.calibration, target, scenario)).await
     }
@@ -343,22 +343,21 @@ impl Sweep<'_, '_> {
         plain: &Trial,
         target: &Target,
     ) -> Result<(), Inconclusive> {
-        let Some(seconds) = judge::overlaps(plain, result.point, self.calibration, self.stage.plan)
-        else {
+        let Some(overlaps) = overlap::of(plain, result.point, self.calibration) else {
             return Ok(());
         };
         self.evidence.planned_overlaps += 1;
 
         let mut held = Vec::new();
-        for second in seconds {
-            let Some(trial) = self.overlapping_trial(target, second.aims).await? else {
+        for (&number, &is_needed) in &overlaps.stalls {
+            let Some(trial) = self.overlapping_trial(target, &overlaps, number).await? else {
                 let (messages, joined) = (plain.second.messages(), &self.evidence.joined_records);
-                self.evidence.has_missed_an_overlap |= second.is_needed
-                    && judge::is_untried_write(messages, second.number, &held, joined);
+                self.evidence.has_missed_an_overlap |=
+                    is_needed && overlap::is_untried_write(messages, number, &held, joined);
                 continue;
             };
 
-            held.push(second.number);
+            held.push(number);
             result.overlapped = true;
             if self
                 .judge(result.point, &trial, Takeover::Complete, Some(&plain.data))
@@ -375,14 +374,26 @@ impl Sweep<'_, '_> {
         Ok(())
     }
 
-    /// Runs trials until one of the aims holds the second copy.
+    /// Runs trials until the second copy is held at its message `number`.
     async fn overlapping_trial(
         &mut self,
         target: &Target,
-        aims: Vec<Aim>,
+        overlaps: &Overlaps,
+        number: usize,
     ) -> Result<Option<Trial>, Inconclusive> {
-        for aim in aims {
-            let trial = self.trial(target, &Scenario::Overlap(aim)).await?;
+        let patterns = &overlaps.patterns;
+
+        for aim in patterns.aims(number, &overlaps.landmarks) {
+            let trial = self
+                .trial(
+                    target,
+                    &Scenario::Overlap {
+                        aim,
+                        patterns,
+                        number,
+                    },
+                )
+                .await?;
             if trial.as_ref().is_some_and(Trial::has_overlapped) {
                 return Ok(trial);
             }

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     data::{DataTest, Observation},
     inconclusive::Inconclusive,
-    relay::{Aim, HeldMessage, Message},
+    relay::{Aim, HeldMessage, Message, Patterns},
 };
 
 /// How long the second copy may wait in a control experiment.
@@ -25,12 +25,16 @@ pub(super) struct Target {
 }
 
 /// What happens while the first copy is suspended.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Scenario {
+pub(super) enum Scenario<'a> {
     /// The lock expires, and the second copy runs to its end.
     Takeover,
-    /// The lock expires, and the second copy is suspended at this message until the first has run on.
-    Overlap(Aim),
+    /// The lock expires, and the second copy is suspended until the first has run on. That happens if `aim` hits the
+    /// message that has `number` in `patterns`.
+    Overlap {
+        aim: Aim,
+        patterns: &'a Patterns,
+        number: usize,
+    },
     /// A control experiment without an expiry: the second copy can do the work only if the first does not hold the lock.
     LockIsKept,
 }
@@ -111,7 +115,7 @@ pub(super) async fn run(
     stage: &mut Stage<'_>,
     calibration: &Calibration,
     target: &Target,
-    scenario: &Scenario,
+    scenario: &Scenario<'_>,
 ) -> Result<Option<Trial>, Inconclusive> {
     let Some((mut first, message)) = stall_first_copy(stage, calibration, target).await? else {
         return Ok(None);
@@ -201,15 +205,9 @@ async fn stall_first_copy<'a>(
             .await?;
 
         while let Some(message) = copy.next_held().await? {
-            let is_target = calibration.patterns.ends_at(
-                target.point,
-                &copy.relay.traffic().messages[..message.number],
-            );
-            if is_target {
+            if let Some(message) = copy.hold_only(message, &calibration.patterns, target.point) {
                 return Ok(Some((copy, message)));
             }
-            message.deliver();
-            copy.resume();
         }
         stage.stop(copy).await?;
 
@@ -233,12 +231,12 @@ async fn observe_work(stage: &Stage<'_>) -> Result<Option<Observation>, Inconclu
 async fn run_second_copy<'a>(
     stage: &mut Stage<'a>,
     calibration: &Calibration,
-    scenario: &Scenario,
+    scenario: &Scenario<'_>,
     data: Option<&Observation>,
 ) -> Result<Successor<'a>, Inconclusive> {
     let (aim, patience) = match scenario {
         Scenario::Takeover => (Aim::NOTHING, stage.plan.patience),
-        Scenario::Overlap(aim) => (aim.clone(), stage.plan.patience),
+        Scenario::Overlap { aim, .. } => (aim.clone(), stage.plan.patience),
         // A copy that waits for the lock would get it when it expires by itself.
         Scenario::LockIsKept => (Aim::NOTHING, SHORT_PATIENCE),
     };
@@ -252,11 +250,23 @@ async fn run_second_copy<'a>(
     }
 
     let mut copy = stage.start_copy(Job::Successor, aim, goal).await?;
-    let step = copy
-        .advance(calibration.duration * 2 + patience, |number| {
-            stage.endless_waits.contains(&number)
-        })
-        .await?;
+    let limit = calibration.duration * 2 + patience;
+    let step = loop {
+        let gives_up = |number| stage.endless_waits.contains(&number);
+        match (copy.advance(limit, gives_up).await?, scenario) {
+            (
+                Step::Held(message),
+                Scenario::Overlap {
+                    patterns, number, ..
+                },
+            ) => {
+                if let Some(message) = copy.hold_only(message, patterns, *number) {
+                    break Step::Held(message);
+                }
+            }
+            (step, _) => break step,
+        }
+    };
 
     Ok(match (step, copy.blocked_message()) {
         (Step::Held(message), _) => Successor::Held(copy, message),
