@@ -442,11 +442,7 @@ mod extended {
             ("generateName", "--sample=99", 1),
             ("name", "--sample=1", 0),
         ] {
-            // Under TLS, the drill recognises a message only by its length, which a busy machine can change.
-            let (code, report) = (0..3)
-                .map(|_| drill(name, sample))
-                .find(|(_, report)| report["inconclusive"]["reason"] != "NoOverlap")
-                .expect("the copies overlap in one of three drills");
+            let (code, report) = drill(name, sample);
             assert_eq!(code, Some(expected), "{report:#}");
         }
     }
