@@ -157,6 +157,8 @@ def test_a_job_is_stalled_against_another_that_takes_its_lock(job: str, expected
         ("quick_order", "recount_with_a_token", "Failed"),
         ("quick_order_fenced", "recount_with_a_token", "Passed"),
         ("quick_order", "recount_with_a_growing_token", "Failed"),
+        ("quick_order_fenced", "recount_with_a_growing_token", "Passed"),
+        ("quick_order", "recount_behind_more_reads", "NoOverlap"),
         ("quick_order_fenced", "recount_behind_more_reads", "NoOverlap"),
     ],
 )
